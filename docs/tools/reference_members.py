@@ -33,7 +33,8 @@ MEMBERS: Final = {
     "Trap": "caught next held close release drop repeat",
     "Message": "src dst method is_reply is_held release drop repeat hang_up text size",
     "Stage": (
-        "repeats episode_rules __init__ caught stalled role callee_role group weight is_needed sweep release repeat "
+        "repeats episode_rules episode_symptoms "
+        "__init__ caught stalled role callee_role group weight is_needed sweep release repeat "
         "long_meanwhiles ten_seconds_pass the_caller_is_cut_off_for_ten_seconds go_on crash ends_with_disks confine "
         "hang_up in_rounds heal is_free attempt is_answered abandon finish_all"
     ),

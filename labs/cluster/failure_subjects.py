@@ -1,4 +1,4 @@
-"""Attach a `Subject` to the error that ends a test, so that nobody has to find it in the message."""
+"""Attach a `Subject` and hints to the error that ends a test, so that nobody has to find them in the message."""
 
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
@@ -55,7 +55,7 @@ def about(
     nothing else.
 
     If many tests share a check, pass the `rules` that this check enforces, as in "A11 A12". A failure then names these
-    rules instead of the test's. If the test names none of them, its "Catches" hint is left out, too.
+    rules instead of the test's. If the test names none of them, its hint is left out, too.
 
     `expect_equal` supplies its values itself, and so does an operation that is not answered in time.
     """
@@ -81,6 +81,33 @@ def about(
         if not compared.answers:
             attach_compared(error, compared._replace(answers=_as_tuple(answers)))
         raise
+
+
+@contextmanager
+def catches(text: str = "", /, *, wrong: str = "", lost: str = "", twice: str = "", hang: str = "") -> Iterator[None]:
+    """Give hints for the checks in this `with` block. A failure shows only the one for its symptom.
+
+    Each text names mistakes that lead to this failure, as in "a primary that answers before it forwards." Put the
+    block around the decisive checks, and not around the steps that arrange the situation.
+
+    `lost` is for a Get that lacks a write or returns an older value, and `twice` for a Get that has an Append too
+    often. The harness finds both in the history. `wrong` is for any failed check without one of these two hints.
+    `hang` is for a timeout. A text without a keyword is for all other failures. If blocks are nested, the inner one
+    wins for each symptom.
+    """
+    try:
+        yield
+    except Exception as error:
+        texts = {"": text, "wrong": wrong, "lost": lost, "twice": twice, "hang": hang}
+        given = {symptom: str(hint) for symptom, hint in texts.items() if hint}
+        vars(error)["lab_hints"] = given | hints_of(error)
+        raise
+
+
+def hints_of(error: BaseException) -> dict[str, str]:
+    """Return the hints of the check that has raised this error, by symptom."""
+    hints: dict[str, str] = vars(error).get("lab_hints", {})
+    return hints
 
 
 def _as_tuple(value: object) -> tuple[object, ...]:

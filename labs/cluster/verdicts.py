@@ -9,13 +9,13 @@ from msgspec.structs import replace
 from common.host import CallFailed, CallRefused
 from labs import linearizability
 from labs.cluster import Cluster, NotInTime, ServerStopped
-from labs.cluster.failure_subjects import compared_in, subject_of
+from labs.cluster.failure_subjects import compared_in, hints_of, subject_of
 from labs.cluster.grading import Inconclusive, NoStart, no_start_message
-from labs.cluster.wrong_reads import ReadConflict, find_read_conflict
-from labs.course.exception_hints import with_task_bug
+from labs.cluster.wrong_reads import ReadConflict, anomaly_of, find_read_conflict
+from labs.course.exception_hints import has_task_bug, with_task_bug
 from labs.course.tracebacks import is_user_code, location_in_log, user_traceback
 from labs.traces.events import Subject, Symptom
-from labs.traces.findings import Cause, Finding, Frame
+from labs.traces.findings import Cause, Finding, Frame, ReadAnomaly
 from labs.traces.history import Operation
 from labs.traces.message_bodies import MAX_BODY_LENGTH, truncate_text
 
@@ -98,7 +98,17 @@ def describe(error: Exception, cluster: Cluster) -> Finding:
     values = tuple(truncate_text(value, MAX_BODY_LENGTH) for value in subject.values[:MAX_SUBJECT_VALUES])
     subject = replace(subject, key=truncate_text(subject.key, MAX_BODY_LENGTH), values=values)
     cause, symptom = _cause(error, cluster), _symptom(error)
-    return Finding(type(error).__name__, origin, cause, symptom, subject, proof, frames, cluster.episode_hint)
+    anomaly = _anomaly(error, cluster)
+    hints = hints_of(error)
+    hint = next((hints[each] for each in (anomaly or symptom, symptom, "") if each in hints), "")
+    finding = Finding(type(error).__name__, origin, cause, symptom, subject, proof, frames, cluster.episode_hint)
+    return replace(finding, anomaly=anomaly, hint=hint, has_task_bug=has_task_bug(map(cluster.log, cluster.names)))
+
+
+def _anomaly(error: Exception, cluster: Cluster) -> ReadAnomaly:
+    if isinstance(error, NotLinearizable):
+        return anomaly_of(error.verdict)
+    return _read_conflict(error, cluster).anomaly
 
 
 def _with_answers(error: Exception, cluster: Cluster) -> Subject:

@@ -92,12 +92,19 @@ def describe_servers(snapshots: Mapping[str, Snapshot], involved: Collection[str
 
     `involved` are the servers at both ends of the calls that have waited for long.
     """
-    handlers = _handlers(snapshots)
-    for position in _most_informative(handlers, MAX_HANDLERS_SHOWN):
-        yield _unanswered(position, handlers[position], snapshots)
-    others = _others(snapshots, involved)
+    handlers, others = _handlers(snapshots), _others(snapshots, involved)
+    handler_lines = [
+        _unanswered(position, handlers[position], snapshots)
+        for position in _most_informative(handlers, MAX_HANDLERS_SHOWN)
+    ]
+    first_lines, last_lines = [], []
     for position in _most_informative(others, MAX_OTHER_TASKS_SHOWN):
-        yield f"  {', '.join(others[position])}: a {noun} {position}"
+        line = f"  {', '.join(others[position])}: a {noun} {position}"
+        if any(_is_shut_out(position, snapshots[name]) for name in others[position]):
+            first_lines.append(line)
+        else:
+            last_lines.append(line)
+    yield from (*first_lines, *handler_lines, *last_lines)
     if len(handlers) > MAX_HANDLERS_SHOWN or len(others) > MAX_OTHER_TASKS_SHOWN:
         yield f"  … stuck.txt has the other {noun}s"
     if any(map(_only_waits_for_locks, snapshots.values())):
@@ -151,6 +158,15 @@ def _only_waits_for_locks(snapshot: Snapshot) -> bool:
     """Whether some tasks wait for a lock, and no other task is at work that could release it."""
     at_work = [task for task in _tasks(snapshot) if not _is_idle(task, is_stalled=True)]
     return bool(at_work) and all(_activity(task) in _LOCKING for task in at_work)
+
+
+def _is_shut_out(position: _TaskPosition, snapshot: Snapshot) -> bool:
+    """Whether a background task, such as the loop that pings, waits for a lock while another task is at work.
+
+    Then the server has stopped doing something that nobody waits for, so no other line shows it. If all tasks wait for
+    locks, it is only one more victim of their deadlock.
+    """
+    return position.activity in _LOCKING and not _only_waits_for_locks(snapshot)
 
 
 def _handlers(snapshots: Mapping[str, Snapshot]) -> dict[_TaskPosition, Counter[str]]:

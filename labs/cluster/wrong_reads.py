@@ -11,19 +11,27 @@ from typing import Final, NamedTuple
 from labs import linearizability
 from labs.linearizability.keys.unique_writes import return_time
 from labs.linearizability.operation_text import describe
+from labs.traces.findings import ReadAnomaly
 from labs.traces.history import History, Operation
 
 STEP_LIMIT: Final = 10_000
 """The search for a contradiction may take this many steps. The test has failed already, so giving up does no harm."""
 TIME_DIGITS: Final = 4
 """Times have as many decimal places as in the story."""
+_ANOMALIES: Final[dict[str, ReadAnomaly]] = {"lost write": "lost", "stale read": "lost", "applied twice": "twice"}
 
 
 class ReadConflict(NamedTuple):
-    """The operations that a Get contradicts, and a sentence about them. Either may be empty."""
+    """The operations that a Get contradicts, a sentence about them, and the kind of conflict. Each may be empty."""
 
     operations: tuple[Operation, ...] = ()
     sentence: str = ""
+    anomaly: ReadAnomaly = ""
+
+
+def anomaly_of(verdict: linearizability.Verdict) -> ReadAnomaly:
+    """Return whether the check of a history has found a write that was lost, or one that was executed twice."""
+    return _ANOMALIES.get(verdict.anomaly, "")
 
 
 def find_read_conflict(read: Operation, history: History, expected: str | None, values: Sequence[str]) -> ReadConflict:
@@ -32,7 +40,7 @@ def find_read_conflict(read: Operation, history: History, expected: str | None, 
         each for each in history if read.key in each.all_keys and each.call < return_time(read) and each is not read
     ]
     if linearizability.has_transactions([read, *earlier]):
-        return ReadConflict(_proof(read, [each for each in history if each is not read]))
+        return _proof(read, [each for each in history if each is not read])
     writes = [each for each in earlier if each.op in ("put", "append")]
     if expected is not None and expected != read.result:
         conflict = _at_first_difference(read, expected, writes)
@@ -40,15 +48,26 @@ def find_read_conflict(read: Operation, history: History, expected: str | None, 
     by_value = {each.value: each for each in writes}
     named = tuple(by_value[value] for value in values if value in by_value)
     if named and all(each.op == "append" for each in named):
-        return ReadConflict(named)
-    return ReadConflict(_proof(read, earlier) or named)
+        return ReadConflict(named, anomaly=_miscounted(named[0], read, writes))
+    proof = _proof(read, earlier)
+    return proof if proof.operations else ReadConflict(named)
 
 
-def _proof(read: Operation, earlier: Sequence[Operation]) -> tuple[Operation, ...]:
+def _miscounted(append: Operation, read: Operation, writes: Sequence[Operation]) -> ReadAnomaly:
+    """Return whether a result has the value of an Append too seldom or too often."""
+    found = (read.result or "").count(append.value or "")
+    if found > sum((each.value or "").count(append.value or "") for each in writes):
+        return "twice"
+    return "" if found else "lost"
+
+
+def _proof(read: Operation, earlier: Sequence[Operation]) -> ReadConflict:
     """Return the operations with which this read is not linearizable, if it is the first wrong one."""
     _, explained = linearizability.check_lazily([*earlier, read], STEP_LIMIT, is_thorough=False)
-    operations = explained().operations
-    return operations[1:] if operations and operations[0] is read else ()
+    verdict = explained()
+    if not verdict.operations or verdict.operations[0] is not read:
+        return ReadConflict()
+    return ReadConflict(verdict.operations[1:], anomaly=anomaly_of(verdict))
 
 
 def _earlier_read(
@@ -66,21 +85,22 @@ def _at_first_difference(read: Operation, expected: str, writes: Sequence[Operat
         return ReadConflict()
     put = _put_of(rest, writes)
     if put is not None and put.value and put is not _put_of(expected, writes):
-        return _instead(put, parts[0] if parts else None)
+        return _instead(put, parts[0] if parts else None)._replace(anomaly="lost")
     common: list[Operation] = []
     while parts and rest.startswith(parts[0].value or ""):
         rest = rest.removeprefix(parts[0].value or "")
         common.append(parts.pop(0))
     missing = parts[0] if parts else None
     if missing is not None and (missing.value or "") not in rest:
-        return _lacking(missing, common)
+        return _lacking(missing, common)._replace(anomaly="lost")
     repeated = _append_of(rest, common[::-1])
     if repeated is not None and _times_written(repeated, writes) == 1:
-        return ReadConflict((repeated,), f"The result repeats {_value_of(repeated)}.")
+        return ReadConflict((repeated,), f"The result repeats {_value_of(repeated)}.", "twice")
     found = _append_of(rest, [*parts, *reversed(writes)])
     if found is None and missing is None:  # nobody has appended the rest
         return ReadConflict(tuple(common[-1:]))
-    return _instead(found, missing)
+    is_surplus = found is not None and _miscounted(found, read, writes) == "twice"
+    return _instead(found, missing)._replace(anomaly="twice" if is_surplus else "")
 
 
 def _instead(found: Operation | None, missing: Operation | None) -> ReadConflict:

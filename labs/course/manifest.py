@@ -44,6 +44,8 @@ class Suite:
     """The rules that demand an answer."""
     uses: tuple[str, ...] = ()
     """The names of the suites whose services this one is built on."""
+    at_most_once: tuple[str, ...] = ()
+    """The rules that an Append breaks if it is executed twice."""
 
     @property
     def files(self) -> tuple[Path, ...]:
@@ -63,6 +65,7 @@ class _SuiteTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_
     safety: tuple[str, ...] = ()
     liveness: tuple[str, ...] = ()
     uses: tuple[str, ...] = ()
+    at_most_once: tuple[str, ...] = ()
 
 
 ParameterValue = bool | int | float | str

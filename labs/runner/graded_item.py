@@ -55,7 +55,7 @@ class GradedItem:
     @property
     def hint(self) -> str:
         """The text that says which mistakes the test catches. It cites only rules that this course has."""
-        return str(self._in_this_course(Hint(self.grade.catches, self.grade.rules)))
+        return str(Hint(self.grade.catches, self._kept(self.grade.rules)))
 
     @property
     def is_generated(self) -> bool:
@@ -73,51 +73,56 @@ class GradedItem:
         return "storm" in self.name or "attack" in self.name
 
     def hint_for(self, finding: Finding) -> str:
-        """Return the hint that fits a failure, or ""."""
-        return self._advice(finding).catches
+        """Return the hint that was written for the failed check and its symptom, or "" if there is none."""
+        if not _is_check(finding) or finding.cause == "no start":
+            return ""
+        if finding.subject.is_busy or finding.has_task_bug:  # the message names a line of the solution instead
+            return ""
+        planned = self._planned(finding)
+        check_rules = self._kept(finding.subject.rules)
+        if check_rules and set(check_rules).isdisjoint(planned.rules):  # a shared check has found something else
+            return ""
+        return finding.hint or (planned.catches if finding.shows(planned.symptom) else "")
 
     def rules_for(self, finding: Finding) -> list[str]:
         """Return a line for each rule that the failed check is about, the most specific first."""
-        rules = self._advice(finding).rules
-        return [
-            f"Rule {rule}: {self.statements[rule]}" if rule in self.statements else f"Rule {rule}" for rule in rules
-        ]
+        if not _is_check(finding):
+            return []
+        lines = []
+        for rule in self._kept(finding.subject.rules) or self._kept(self._rules_of_test_and_suite(finding)):
+            statement = self.statements.get(rule)
+            lines.append(f"Rule {rule}: {statement}" if statement else f"Rule {rule}")
+        return lines
 
-    def _advice(self, finding: Finding) -> Hint:
-        """Return the rules of the check that has failed, after the test's "Catches" if that fits. It may be empty."""
-        # If a server has stopped, blocks or refuses a call, no check has failed, and a rule would mislead.
-        is_check = finding.symptom in ("wrong", "hang") and finding.error != CallRefused.__name__
-        if finding.cause in ("not loaded", "not built", "crash") or not is_check:
-            return Hint()
-        catches, rules = self._planned_hint(finding)
-        check_rules = tuple(rule for rule in finding.subject.rules if rule not in self.dropped_rules)
-        if check_rules and self.grade.rules:
-            return self._in_this_course(Hint("" if set(check_rules).isdisjoint(rules) else catches, check_rules))
-        if self.dropped_rules.issuperset(rules) or self._is_general(finding):
-            general_rules = self.suite.liveness if finding.symptom == "hang" else self.suite.safety
-            rules = tuple(dict.fromkeys((*general_rules, *rules)))
-        return self._in_this_course(Hint(catches, rules))
-
-    def _planned_hint(self, finding: Finding) -> Hint:
-        """Return the hint of the test or of its episode, if it was written for such a failure. Else it is empty."""
+    def _planned(self, finding: Finding) -> Hint:
+        """Return what the test or its episode is about. It is empty if the run has failed before that could begin."""
         if finding.cause == "no start":
             return Hint()
         if self.has_episodes:
             return finding.episode or Hint()
-        return Hint(self.grade.catches, self.grade.rules) if self.grade.symptom in ("", finding.symptom) else Hint()
+        return Hint(self.grade.catches, self.grade.rules, self.grade.symptom)
 
-    def _is_general(self, finding: Finding) -> bool:
-        """Whether a check that all tests share may have failed: of the history, of a value, or of a time limit."""
-        if finding.proof:
-            return True
-        is_planned = self.grade.symptom == finding.symptom
-        return not is_planned and (finding.symptom == "hang" or bool(finding.subject.values))
+    def _rules_of_test_and_suite(self, finding: Finding) -> tuple[str, ...]:
+        """Return the rules for a check that names none itself."""
+        planned = self._planned(finding)
+        has_symptom = finding.shows(planned.symptom)
+        own = self._kept(planned.rules) if has_symptom or finding.hint or self.has_episodes else ()
+        # All tests share the checks of time limits, of values and of the history.
+        is_shared = finding.symptom == "hang" or finding.subject.values or finding.proof
+        if own and not is_shared:
+            return own
+        general = self.suite.liveness if finding.symptom == "hang" else self.suite.safety
+        repeated = self.suite.at_most_once if finding.anomaly == "twice" else ()
+        is_decisive = finding.hint or (planned.catches and planned.symptom and has_symptom)
+        if is_decisive and (self.has_episodes or not finding.proof):
+            return (*repeated, *own, *general)
+        return (*repeated, *general, *own)
 
-    def _in_this_course(self, hint: Hint) -> Hint:
-        """Return a hint without the rules that the course has dropped."""
-        # A test that is reused from another lab has no `grade.rules`. Its hints cite that lab's rules, so omit them.
-        rules = hint.rules if self.grade.rules else ()
-        return Hint(hint.catches, tuple(rule for rule in rules if rule not in self.dropped_rules))
+    def _kept(self, rules: Iterable[str]) -> tuple[str, ...]:
+        """Return each of these rules once, unless the course has dropped it."""
+        if not self.grade.rules:  # a test that is reused from another lab would cite that lab's rules
+            return ()
+        return tuple(rule for rule in dict.fromkeys(rules) if rule not in self.dropped_rules)
 
     @property
     def key(self) -> str:
@@ -207,6 +212,12 @@ class GradedItem:
         submission = Path(display_path(options.submission)) if options.submission else None
         options = replace(options, seed=seed, submission=submission, episode=self.episode or None)
         return shlex.join(options.words("seed", "submission", "patience", *more, "episode"))
+
+
+def _is_check(finding: Finding) -> bool:
+    """Whether a check has failed. If a server has stopped or has refused a call, a rule or a hint would mislead."""
+    is_verdict = finding.symptom in ("wrong", "hang") and finding.error != CallRefused.__name__
+    return is_verdict and finding.cause not in ("not loaded", "not built", "crash")
 
 
 NOT_TRIGGERED_NOTE: Final = (

@@ -20,6 +20,14 @@ ServerError = Literal["", "unwritten", "breakpoint", "data race"]
 """The errors of a server that get special treatment. Empty for all other failures."""
 
 
+ReadAnomaly = Literal["", "lost", "twice"]
+"""What the history shows about a wrong Get. Empty if it shows neither, and for all other failures.
+
+- lost: the result lacks a write, or is an older value.
+- twice: the result has an Append more often than it was sent.
+"""
+
+
 class UnwrittenCode(NamedTuple):
     """A part of a skeleton that is still to be written."""
 
@@ -39,6 +47,8 @@ class Hint(NamedTuple):
 
     catches: str = ""
     rules: tuple[str, ...] = ()
+    symptom: str = ""
+    """The failures that these mistakes explain. See `Finding.shows`."""
 
     def __str__(self) -> str:
         if not self.rules:
@@ -67,6 +77,15 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
     server_error: ServerError | None = None
     """None until `labs.scoring.server_errors.with_server_error` has set it, and in the runs of earlier releases."""
     unwritten: UnwrittenCode | None = None
+    anomaly: ReadAnomaly = ""
+    hint: str = ""
+    """The text for this symptom from a `catches` block around the failed check."""
+    has_task_bug: bool = False
+    """Whether the message also reports an exception in a task of a server, which is the likelier cause."""
+
+    def shows(self, symptom: str) -> bool:
+        """Whether the failure has this symptom or anomaly. Every failure has the symptom ""."""
+        return symptom in ("", self.symptom, self.anomaly)
 
     # --- Is it the same failure? The answer depends on what may differ between the two runs. -------------------------
 

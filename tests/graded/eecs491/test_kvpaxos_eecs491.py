@@ -14,7 +14,7 @@ SUITE = "kvpaxos"
 async def test_frees_log_memory(cluster: Cluster) -> None:
     """Server frees Paxos log memory.
 
-    A clerk overwrites ten keys with values of a megabyte. The steps and limits are in `test_kvpaxos.py`. Catches: a
+    A clerk overwrites ten keys with values of a megabyte. The steps and limits are in `test_kvpaxos.py`. Looks for: a
     server that never calls Done(), or calls it much too late; a second log; old values in the duplicate table.
     """
     await mit.test_frees_log_memory(cluster)

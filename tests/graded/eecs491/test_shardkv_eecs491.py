@@ -4,7 +4,7 @@ from shard_scenarios import GROUPS, moving_clients, read_without_first_group, re
 from shardkv_helpers import A, B, C, Service
 
 from common.protocol import shard_of
-from labs.testing import UNRELIABLE, Clerk, Cluster, Faults, about, graded
+from labs.testing import UNRELIABLE, Clerk, Cluster, Faults, about, catches, graded
 
 SUITE = "shardkv"
 
@@ -23,7 +23,7 @@ async def test_basic_join_leave(cluster: Cluster) -> None:
     """Basic Join/Leave.
 
     Three groups join one after the other, then two of them leave. Right after each change, ten keys are read and
-    written. Catches: shards that are not handed over, or that arrive with old values.
+    written. Looks for: shards that are not handed over, or that arrive with old values.
     """
     service = await Service.start(cluster, GROUPS)
     await service.join(A)
@@ -43,7 +43,7 @@ async def test_shards_really_move(cluster: Cluster) -> None:
 
     A second group joins, and twenty keys are read at once. Then the first group becomes unreachable, and a new clerk
     asks for each key. After ten seconds, exactly the keys of the second group must be answered. The simulation waits
-    less if they are. Catches: a group that answers for all shards; shards that are never handed over.
+    less if they are. Looks for: a group that answers for all shards; shards that are never handed over.
     """
     service = await Service.start(cluster, GROUPS)
     await service.join(A)
@@ -68,7 +68,7 @@ async def test_dead_replicas(cluster: Cluster) -> None:
     """Reconfiguration with some dead replicas.
 
     In each of three groups, a random server is dead. Groups join and leave again, and twenty keys are read and written
-    after each change. A group is killed as soon as its Leave returns. Catches: a master or group that needs an answer
+    after each change. A group is killed as soon as its Leave returns. Looks for: a master or group that needs an answer
     from a certain server; a Leave that returns before the shards have moved.
     """
     service = await Service.start(cluster, GROUPS)
@@ -98,21 +98,22 @@ async def test_concurrent_moves(cluster: Cluster) -> None:
     """Concurrent Put/Get/Move.
 
     Each of eleven clients appends to its own key and reads it, and also moves random shards between three groups.
-    Catches: operations that are lost or get stuck when many changes happen at the same time.
+    Looks for: operations that are lost or get stuck when many changes happen at the same time.
     """
     await run_clients(await Service.start(cluster, GROUPS))
 
 
-@graded(part="B", points=3, within=360.0, rules="B1 B5 B8", unhurried=True, long=True)
+@graded(part="B", points=3, within=360.0, rules="B5 B8 B1", unhurried=True, long=True)
 async def test_concurrent_moves_unreliable(cluster: Cluster) -> None:
     """Concurrent Put/Get/Move (unreliable).
 
-    Like "Concurrent Put/Get/Move", while requests to the groups and their replies get lost. Catches: an Append that the
-    shard's new group executes again; a shard that no group has, or two groups have, because a reply was lost.
+    Like "Concurrent Put/Get/Move", while requests to the groups and their replies get lost. Also looks for: a shard
+    that no group has, or two groups have, because a reply was lost.
     """
     service = await Service.start(cluster, GROUPS)
     service.tap(UNRELIABLE)
-    await run_clients(service)
+    with catches(twice="a retried Append that is executed again, by its own group or by the shard's new one."):
+        await run_clients(service)
 
 
 @graded(part="B+", points=1, within=90.0, rules="B3", symptom="hang")
@@ -120,8 +121,7 @@ async def test_change_is_complete_when_it_returns(cluster: Cluster) -> None:
     """A Join, Move or Leave is complete when it returns.
 
     Messages between two groups are slow. As soon as a change returns, the groups are cut off from each other, and a
-    clerk reads a key in each shard. Catches: a master that answers while shards are still on their way; a group that
-    fetches a shard only when it is read.
+    clerk reads a key in each shard.
     """
     service = await Service.start(cluster, 2, A)
     ck = await service.clerk("ck-1")
@@ -134,8 +134,12 @@ async def test_change_is_complete_when_it_returns(cluster: Cluster) -> None:
         service.part()
 
     await service.join(B)
-    await check_apart()
-    await service.move(await service.shard_at(A), B)
-    await check_apart()
-    await service.leave(A)
-    await check_apart()
+    with catches(
+        hang="a master that answers while shards are still on their way; a group that fetches a shard only when it is"
+        " read."
+    ):
+        await check_apart()
+        await service.move(await service.shard_at(A), B)
+        await check_apart()
+        await service.leave(A)
+        await check_apart()

@@ -151,7 +151,7 @@ class Service(Asking):
             try:
                 await self.cluster.until(holds, VIEW_WITHIN, lambda: f"{what} (the view is {view})", PING_INTERVAL / 2)
             except NotInTime:
-                with _about_overdue(view):
+                with self._about_overdue(view):
                     raise
             return view
         # On a busy machine, the test's intervals are too long, just like those of the view server.
@@ -162,9 +162,34 @@ class Service(Asking):
             await self.cluster.sleep(PING_INTERVAL)
             view = await self.view()
         if not condition(view):
-            with _about_overdue(view):
+            with self._about_overdue(view):
                 raise NotInTime(f"waited {intervals} ping intervals for this: {what} (the view is {view})")
         return view
+
+    def _about_overdue(self, view: View) -> AbstractContextManager[None]:
+        """Like `about_view`, if this view should have ended. The rules for the servers' Pings come first."""
+        if self._has_dropped_a_healthy_server(view):
+            rules = "B12 A1"
+        elif view.backup:  # it takes over only with the data
+            rules = "B11 B5 A1 A5 A4"
+        else:
+            rules = "A1 B12 A5 A4" if view.primary else "A1 A3"
+        return about(asked="vs", request="GetView", view=view.viewnum, rules=rules)
+
+    def _has_dropped_a_healthy_server(self, view: View) -> bool:
+        """Whether a server has lost its role since the last settled view, although its Pings could arrive."""
+        if self._settled is None or not self._settled.primary:
+            return False
+        if self._settled.primary != view.primary and self._can_ping(self._settled.primary):
+            return True
+        return self._settled.backup not in ("", view.primary, view.backup) and self._can_ping(self._settled.backup)
+
+    def _can_ping(self, name: str) -> bool:
+        cluster = self.cluster
+        if not cluster.running(name) or name in cluster.restarted or cluster.faults_of(name):
+            return False
+        link = cluster.link(name, "vs")
+        return link.up and not link.held
 
     async def until_view(self, primary: str, backup: str) -> View:
         """Wait for a view with this primary and this backup. An empty string means that there is none."""
@@ -193,7 +218,7 @@ class Service(Asking):
         It learns of the view from the reply to its first Ping. Its second Ping acknowledges the view. It sends the
         third Ping only after the second was answered.
         """
-        with about(rules="A1 B12"):
+        with about(rules="B12 A1"):
             await self.cluster.until_sent(name, "vs", 3, VIEW_WITHIN)
 
     async def until_acknowledged(self, view: View) -> None:
@@ -365,14 +390,6 @@ def acknowledges(message: Message, view: View) -> bool:
 def about_view(view: View) -> AbstractContextManager[None]:
     """Like `about`, for a failure that is about the latest reply to GetView."""
     return about(asked="vs", request="GetView", view=view.viewnum)
-
-
-def _about_overdue(view: View) -> AbstractContextManager[None]:
-    """Like `about_view`, if this view should have ended. The cause may lie in the view service or in the Pings."""
-    rules = "A1 A4 A5" if view.primary else "A1 A3"
-    if view.backup:  # it takes over only with the data
-        rules += " B5 B11"
-    return about(asked="vs", request="GetView", view=view.viewnum, rules=rules)
 
 
 def expect_value(ck: Clerk, key: str, came: str, expected: str, hint: str = "") -> None:

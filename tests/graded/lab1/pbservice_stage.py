@@ -63,6 +63,17 @@ class Pair(StoreStage):
             "the_caller_is_cut_off_for_ten_seconds": "B2 B3 B6",
         }
     )
+    episode_symptoms = MappingProxyType(
+        {
+            **dict.fromkeys(episode_rules, "wrong"),
+            "the_primary_is_replaced_without_knowing": "lost",
+            "the_primary_is_replaced_and_its_backup_is_backup_again": "lost",
+            "the_backup_is_replaced": "lost",
+            "the_backup_leaves_and_returns": "lost",
+            "ten_seconds_pass": "",
+            "the_caller_is_cut_off_for_ten_seconds": "",
+        }
+    )
 
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
@@ -377,7 +388,7 @@ class Pair(StoreStage):
 
         await self.service.add_server()
         what = f"{primary} to be primary with {backup or 'no server'} as backup"
-        with about(servers=["vs", *self.service.servers], rules="A1 A3 A5"):
+        with about(servers=["vs", *self.service.servers], rules="A1 B12 A5 A3"):
             await self.cluster.until(has_come, VIEW_WITHIN, what, 0.01)
 
     async def _until_pinged(self, name: str, count: int, within: float = VIEW_WITHIN) -> None:

@@ -20,7 +20,7 @@ from pbservice_helpers import (
 )
 
 from common.protocol import DEAD_PINGS, PING_INTERVAL
-from labs.testing import Clerk, Cluster, about, fixture, graded, shown, token
+from labs.testing import Clerk, Cluster, about, catches, fixture, graded, shown, token
 
 SUITE = "pbservice"
 
@@ -43,7 +43,7 @@ async def start(cluster: Cluster, servers: int, unreliable: bool = False) -> Ser
 async def test_single_primary(cluster: Cluster) -> None:
     """Single primary, no backup.
 
-    A clerk sends Puts, Gets and Appends to one server. Catches: mistakes that show even without any failure.
+    A clerk sends Puts, Gets and Appends to one server. Looks for: mistakes that show even without any failure.
     """
     service = await Service.start(cluster, 1, intervals=SHORT)
     await put_append_get(service, await service.clerk("ck-1"))
@@ -95,7 +95,7 @@ async def test_add_backup(cluster: Cluster) -> None:
     """Add a backup.
 
     A second server starts. A clerk sends one Put while the data may still be on its way to the new server, and a second
-    Put later. Catches: a primary that stops answering, or loses a Put, while it sends the data to its new backup.
+    Put later. Looks for: a primary that stops answering, or loses a Put, while it sends the data to its new backup.
     """
     await add_backup(cluster)
 
@@ -105,7 +105,7 @@ async def test_calls_to_view_server(cluster: Cluster) -> None:
     """Count RPCs to viewserver.
 
     The test counts the calls to the view server during a hundred Puts. Two servers ping it ten times a second.
-    No other calls are necessary. Catches: a server or a clerk that asks the view server before each operation.
+    No other calls are necessary.
     """
     service = await start(cluster, 2)
     ck = await service.clerk("ck-1")
@@ -115,36 +115,38 @@ async def test_calls_to_view_server(cluster: Cluster) -> None:
     await hundred_puts(service, ck)
     calls, seconds = cluster.calls("vs") - before, cluster.now() - began
     allowed = 2 * int(seconds / PING_INTERVAL) + 20
-    if calls > allowed:
-        with about(servers=["vs"]):
-            raise AssertionError(
-                f"there were {calls} calls to the view server during 100 Puts, expected {allowed} at most: the "
-                f"Pings of two servers for {seconds:.1f} s, and 20 other calls"
-            )
+    with catches(wrong="a server or a clerk that asks the view server before each operation."):
+        if calls > allowed:
+            with about(servers=["vs"]):
+                raise AssertionError(
+                    f"there were {calls} calls to the view server during 100 Puts, expected {allowed} at most: the "
+                    f"Pings of two servers for {seconds:.1f} s, and 20 other calls"
+                )
 
 
-@graded(part="B", points=2, within=180.0, rules="B3 B5 B6", unhurried=True)
+@graded(part="B", points=2, within=180.0, rules="B5 B3 B6", unhurried=True)
 async def test_primary_failure(cluster: Cluster) -> None:
     """Primary failure.
 
     A backup is added, a hundred Puts follow, and the primary is killed. The backup must have what was written before it
-    became backup, during the transfer, and after that. Catches: a backup that does not get the existing data, or a
-    primary that does not forward operations.
+    became backup, during the transfer, and after that.
     """
     service, ck = await add_backup(cluster)
     await hundred_puts(service, ck)
     await service.kill_primary("pb-1", after_put=False)
-    await service.check(ck, "1", "v1a", "it was written before pb-2 became backup, and pb-1 is now dead")
-    await service.check(ck, "3", "33", "it was written right after pb-2 became backup")
-    await service.check(ck, "4", "44", "it was written while pb-2 was backup, and pb-1 is now dead")
+    with catches(lost="a backup that does not get the existing data."):
+        await service.check(ck, "1", "v1a", "it was written before pb-2 became backup, and pb-1 is now dead")
+        await service.check(ck, "3", "33", "it was written right after pb-2 became backup")
+    with catches(lost="a primary that does not forward operations to a new backup."):
+        await service.check(ck, "4", "44", "it was written while pb-2 was backup, and pb-1 is now dead")
 
 
-@graded(part="B", points=1.5, within=120.0, rules="A6 B4", unhurried=True, symptom="wrong")
+@graded(part="B", points=1.5, within=120.0, rules="B4 A6", unhurried=True, symptom="wrong")
 async def test_new_server_is_not_active(cluster: Cluster) -> None:
     """Kill last server, new one should not be active.
 
     Primary and backup are killed one after the other, then a new server starts. The data is lost, so no server may
-    answer. Catches: a new server without data that answers clerks, or that is made primary.
+    answer.
     """
     service = await start(cluster, 2)
     ck = await service.clerk("ck-1")
@@ -155,11 +157,13 @@ async def test_new_server_is_not_active(cluster: Cluster) -> None:
     await service.add_server()
     await cluster.sleep(1.0)
     get = cluster.spawn(ck.get("1"))
-    if await cluster.finishes(get, 2.0):
-        with about(asked=ck.name, key="1"):
-            raise AssertionError(
-                f'Get("1") by ck-1 gave {shown(get.result())}, expected no answer: all servers with the data are dead'
-            )
+    with catches(wrong="a new server without data that answers clerks, or that is made primary."):
+        if await cluster.finishes(get, 2.0):
+            with about(asked=ck.name, key="1"):
+                raise AssertionError(
+                    f'Get("1") by ck-1 gave {shown(get.result())}, expected no answer: all servers with the '
+                    "data are dead"
+                )
     cluster.cancel(get)
 
 
@@ -167,14 +171,14 @@ async def test_new_server_is_not_active(cluster: Cluster) -> None:
 async def test_at_most_once(cluster: Cluster) -> None:
     """at-most-once Append; unreliable.
 
-    A clerk sends a hundred Appends to one server, while requests and replies get lost. Catches: a retried Append that
-    is executed twice; a clerk that gives each retry a new request number.
+    A clerk sends a hundred Appends to one server, while requests and replies get lost.
     """
     service = await start(cluster, 1, unreliable=True)
     ck = await service.clerk("ck-1")
     for number in range(100):
         await service.append(ck, "counter", str(number))
-    await service.check(ck, "counter", "".join(map(str, range(100))), "each Append has to be executed exactly once")
+    with catches(twice="a retried Append that is executed twice; a clerk that gives each retry a new request number."):
+        await service.check(ck, "counter", "".join(map(str, range(100))), "each Append has to be executed exactly once")
 
 
 async def put_after_backup_failure(cluster: Cluster) -> tuple[Service, Clerk]:
@@ -199,7 +203,7 @@ async def put_after_backup_failure(cluster: Cluster) -> tuple[Service, Clerk]:
 async def test_put_after_backup_failure(cluster: Cluster) -> None:
     """Put() immediately after backup failure.
 
-    The backup is killed, and a Put follows at once. The idle server must become backup. Catches: a primary that waits
+    The backup is killed, and a Put follows at once. The idle server must become backup. Looks for: a primary that waits
     forever for its dead backup, or that loses the Put.
     """
     await put_after_backup_failure(cluster)
@@ -210,12 +214,12 @@ async def test_put_after_primary_failure(cluster: Cluster) -> None:
     """Put() immediately after primary failure.
 
     The backup dies, and pb-3 replaces it. Then the primary is killed, and a Put follows at once. pb-3, the last server,
-    must have all values. Catches: a clerk that keeps asking the dead primary; a Put that is lost while the view
-    changes; a second backup that does not get the data.
+    must have all values. Also looks for: a Put that is lost while the view changes.
     """
     service, ck = await put_after_backup_failure(cluster)
     await cluster.kill("pb-1")
-    await service.put(ck, "b", "bbb")
+    with catches(hang="a clerk that keeps asking the dead primary; a second backup that never gets the data."):
+        await service.put(ck, "b", "bbb")
     await service.check(ck, "b", "bbb")
     await cluster.sleep(1.0)
     await service.check(ck, "a", "aaa", "it was written right after pb-2, the first backup, was killed")
@@ -247,24 +251,25 @@ async def concurrent_puts(cluster: Cluster, service: Service) -> None:
         await service.check(reader, key, value, UNCHANGED)
 
 
-@graded(part="B", points=1, within=120.0, rules="B1 B3", unhurried=True, symptom="wrong")
+@graded(part="B", points=1, within=120.0, rules="B3 B1", unhurried=True, symptom="wrong")
 async def test_concurrent_puts(cluster: Cluster) -> None:
     """Concurrent Put()s to the same key.
 
-    Three clerks send Puts for five seconds (in the simulation 1.5), then the primary is killed. Catches: a backup that
-    executes operations in a different order than the primary.
+    Three clerks send Puts for five seconds (in the simulation 1.5), then the primary is killed. Looks for: a backup
+    that executes operations in a different order than the primary.
     """
     await concurrent_puts(cluster, await start(cluster, 2))
 
 
-@graded(part="B", points=1.5, within=300.0, rules="B1 B2 B3", unhurried=True, symptom="wrong")
+@graded(part="B", points=1.5, within=300.0, rules="B2 B3 B1", unhurried=True, symptom="wrong")
 async def test_concurrent_appends(cluster: Cluster) -> None:
     """Concurrent Append()s to the same key.
 
-    Three clerks send fifty Appends each, then the primary is killed. Catches: Appends that are lost, executed twice, or
-    reordered.
+    Three clerks send fifty Appends each, then the primary is killed. Looks for: Appends that are lost, executed twice,
+    or reordered.
     """
-    await concurrent_appends(cluster, await start(cluster, 2), clients=3, count=50)
+    with catches(twice="an Append that is executed again when it is retried or forwarded."):
+        await concurrent_appends(cluster, await start(cluster, 2), clients=3, count=50)
 
 
 @graded(part="B", points=1.5, within=180.0, rules="B2 B3", unhurried=True, symptom="wrong")
@@ -272,7 +277,7 @@ async def test_concurrent_puts_unreliable(cluster: Cluster) -> None:
     """Concurrent Put()s to the same key; unreliable.
 
     Three clerks send Puts for five seconds (in the simulation 1.5), while requests and replies get lost. Then the
-    primary is killed. Catches: an operation that only the backup executes, because its reply was lost; a late retry
+    primary is killed. Looks for: an operation that only the backup executes, because its reply was lost; a late retry
     that changes the order.
     """
     service = await start(cluster, 2, unreliable=True)
@@ -326,8 +331,8 @@ async def test_repeated_crashes(cluster: Cluster) -> None:
     """Repeated failures/restarts.
 
     For twenty seconds (in the simulation six), one of three servers is killed every two seconds, and restarts a second
-    later. The primary's turn waits until its backup has the data. Meanwhile two clerks put and get. Catches: a Put that
-    is lost when the view changes; a new backup that never gets ready; a clerk that hangs.
+    later. The primary's turn waits until its backup has the data. Meanwhile two clerks put and get. Looks for: a Put
+    that is lost when the view changes; a new backup that never gets ready; a clerk that hangs.
     """
     service = await start(cluster, 3)
     written: dict[str, str] = {}
@@ -350,7 +355,7 @@ async def test_repeated_crashes_unreliable(cluster: Cluster) -> None:
     """Repeated failures/restarts with concurrent updates to same key; unreliable.
 
     Servers die and restart as in "Repeated failures/restarts". Meanwhile two clerks append to one key, and messages get
-    lost. Catches: Appends that are lost or executed twice when the view changes; a new backup that does not get the
+    lost. Looks for: Appends that are lost or executed twice when the view changes; a new backup that does not get the
     data, or the duplicate table.
     """
     service = await start(cluster, 3, unreliable=True)
@@ -362,7 +367,8 @@ async def test_repeated_crashes_unreliable(cluster: Cluster) -> None:
 
     await repeated_crashes(service, append)
     ck = await service.clerk("ck-2")
-    expect_tokens(ck, "0", await service.get(ck, "0"), counts)
+    with catches(twice="a new backup that does not get the duplicate table."):
+        expect_tokens(ck, "0", await service.get(ck, "0"), counts)
     await service.put(ck, "aaa", "bbb")
     await service.check(ck, "aaa", "bbb")
 
@@ -411,15 +417,18 @@ async def test_old_primary_serves_no_gets(cluster: Cluster) -> None:
     """Old primary does not serve Gets.
 
     pb-1 is cut off from the view server, so pb-2 becomes primary, and a=111 is written there. Four seconds after the
-    cut, pb-1 gets a Get from a clerk that can reach no other server. Catches: a primary that answers Gets without
-    asking its backup; a backup that still confirms operations of an old view.
+    cut, pb-1 gets a Get from a clerk that can reach no other server.
     """
     service, ck_old, ck_new = await two_clerks(cluster, 2)
     cut = await cut_off_primary(service)
     await cluster.sleep(2 * PING_INTERVAL)  # pb-2 learns that it is primary
     await service.put(ck_new, "a", "111")
     await service.check(ck_new, "a", "111")
-    await late_get(ck_old, cut + 4.0, 5.0, OLD_PRIMARY)
+    with catches(
+        wrong="a primary that answers Gets without asking its backup; a backup that still confirms operations of an "
+        "old view."
+    ):
+        await late_get(ck_old, cut + 4.0, 5.0, OLD_PRIMARY)
     await service.check(ck_new, "a", "111")
 
 
@@ -428,8 +437,7 @@ async def test_partitioned_old_primary_completes_no_gets(cluster: Cluster) -> No
     """Partitioned old primary does not complete Gets.
 
     pb-1 is cut off from the view server, so pb-2 becomes primary. pb-3 starts and becomes its backup, a=2 is written,
-    and pb-2 is killed. Five seconds after the cut, pb-1 gets a Get, and cannot even reach its former backup. Catches: a
-    primary that answers from its own data when its backup does not reply.
+    and pb-2 is killed. Five seconds after the cut, pb-1 gets a Get, and cannot even reach its former backup.
     """
     service, ck_old, ck_new = await two_clerks(cluster, 2)
     cut = await cut_off_primary(service)
@@ -440,5 +448,6 @@ async def test_partitioned_old_primary_completes_no_gets(cluster: Cluster) -> No
     await service.put(ck_new, "a", "2")
     await service.check(ck_new, "a", "2")
     await cluster.kill("pb-2")
-    await late_get(ck_old, cut + 5.0, 6.0, "ck-old can reach only pb-1, whose former backup is dead")
+    with catches(wrong="a primary that answers from its own data when its backup does not reply."):
+        await late_get(ck_old, cut + 5.0, 6.0, "ck-old can reach only pb-1, whose former backup is dead")
     await service.check(ck_new, "a", "2", "pb-3 was backup when that was written")

@@ -31,6 +31,7 @@ from labs.testing import (
     NotInTime,
     Trap,
     about,
+    catches,
     graded,
     random_text,
     token,
@@ -77,8 +78,7 @@ async def append_without_reply(service: Service, ck: Clerk, other: Clerk) -> "as
 async def test_equal_appends(cluster: Cluster) -> None:
     """Identical Appends are all executed.
 
-    Two clerks append the same text again and again. Catches: a server that recognises duplicates by their text instead
-    of by clerk and request number.
+    Two clerks append the same text again and again.
     """
     service = await Service.start(cluster, 1)
     clerks = [await service.clerk(f"ck-{number}") for number in (1, 2)]
@@ -86,30 +86,31 @@ async def test_equal_appends(cluster: Cluster) -> None:
         for ck in clerks:
             await service.append(ck, "k", "z")
     await service.append(clerks[0], "k", "z")
-    await service.check(clerks[0], "k", "zzzzzzz", "seven Appends were answered")
+    with catches(lost="a server that takes a new request for a duplicate, for example because it has the same text."):
+        await service.check(clerks[0], "k", "zzzzzzz", "seven Appends were answered")
 
 
 @graded(part="B+", points=1, within=40.0, rules="B2 B3", symptom="wrong")
 async def test_backup_knows_duplicates(cluster: Cluster) -> None:
     """A retry that goes to the former backup is not executed again.
 
-    The primary executes an Append and dies before its reply gets through. Catches: a duplicate table that only the
-    primary has; an Append that is lost with the primary.
+    The primary executes an Append and dies before its reply gets through.
     """
     service = await Service.start(cluster, 2)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     append = await append_without_reply(service, ck, other)
     await service.kill_primary("pb-1")
     await service.finish(append, 'Append("k", "D") by ck-1')
-    await service.check(other, "k", "D", "ck-1 appended D once, and had to retry until pb-1 was killed")
+    with catches(twice="a duplicate table that only the primary has.", lost="an Append that is lost with the primary."):
+        await service.check(other, "k", "D", "ck-1 appended D once, and had to retry until pb-1 was killed")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B2 B5", symptom="wrong")
+@graded(part="B+", points=1, within=60.0, rules="B5 B2", symptom="wrong")
 async def test_duplicates_move_with_data(cluster: Cluster) -> None:
     """A new backup knows which requests were executed before it came.
 
     An Append is executed while there is no backup. Then pb-2 becomes backup and gets the data, pb-1 dies, and the retry
-    arrives. Catches: a primary that sends its data to a new backup without the duplicate table.
+    arrives.
     """
     service = await Service.start(cluster, 1)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -121,15 +122,15 @@ async def test_duplicates_move_with_data(cluster: Cluster) -> None:
     await service.kill_primary("pb-1")
     cluster.heal()
     await service.finish(append, 'Append("k", "D") by ck-1')
-    await service.check(other, "k", "D", "ck-1 appended D once, and ck-2 had read it before pb-2 became backup")
+    with catches(twice="a primary that sends its data to a new backup without the duplicate table."):
+        await service.check(other, "k", "D", "ck-1 appended D once, and ck-2 had read it before pb-2 became backup")
 
 
 @graded(part="B+", points=1, within=60.0, rules="B2")
 async def test_late_retry(cluster: Cluster) -> None:
     """A retry that comes seconds later is still a duplicate.
 
-    A clerk is cut off for four seconds while another one continues. In the end the primary is killed. Catches: a server
-    that forgets executed requests after some time, or when other clerks send requests.
+    A clerk is cut off for four seconds while another one continues. In the end the primary is killed.
     """
     service = await Service.start(cluster, 2)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -142,18 +143,18 @@ async def test_late_retry(cluster: Cluster) -> None:
     cluster.untap("pb-1")
     cluster.heal()
     await service.finish(append, 'Append("k", "D") by ck-1, which is no longer cut off,')
-    for _ in range(2):
-        await service.check(other, "k", "D" + 20 * "e", "ck-1 appended D once, and ck-2 had read it before every e")
-        if cluster.running("pb-1"):
-            await service.kill_primary("pb-1")
+    with catches(twice="a server that forgets executed requests after some time, or when other clerks send requests."):
+        for _ in range(2):
+            await service.check(other, "k", "D" + 20 * "e", "ck-1 appended D once, and ck-2 had read it before every e")
+            if cluster.running("pb-1"):
+                await service.kill_primary("pb-1")
 
 
 @graded(part="B+", points=1, within=40.0, rules="B2")
 async def test_clerk_restarts(cluster: Cluster) -> None:
     """A clerk that restarts is a new clerk.
 
-    Three times, a clerk sends one Append and restarts. Catches: a clerk that keeps its name and numbers its requests
-    from 1 again, so that new requests look like duplicates.
+    Three times, a clerk sends one Append and restarts.
     """
     service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")
@@ -161,7 +162,11 @@ async def test_clerk_restarts(cluster: Cluster) -> None:
         await service.append(ck, "k", letter)
         await cluster.kill("ck-1")
         await cluster.restart("ck-1")
-    await service.check(ck, "k", "abc", "three Appends were answered")
+    with catches(
+        lost="a clerk that keeps its name and numbers its requests from 1 again, so that new requests look like "
+        "duplicates."
+    ):
+        await service.check(ck, "k", "abc", "three Appends were answered")
 
 
 # --- forwarding ------------------------------------------------------------------------------------------------------
@@ -172,7 +177,7 @@ async def test_no_answer_before_backup(cluster: Cluster) -> None:
     """A Put is not answered before the backup has it.
 
     The primary cannot reach its backup, which is alive, and gets a Put. Then the primary is killed. If it has answered,
-    the Put is lost. Catches: a primary that answers although forwarding has failed, or before it forwards.
+    the Put is lost.
     """
     service = await Service.start(cluster, 2)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -182,20 +187,20 @@ async def test_no_answer_before_backup(cluster: Cluster) -> None:
     answered = await cluster.finishes(put, A_WHILE)
     await service.kill_primary("pb-1", after_put=False)
     value = await service.get(other, "a")
-    if answered:
-        expect_value(other, "a", value, "2", "that Put was answered while pb-1 could not reach pb-2")
+    with catches(lost="a primary that answers although forwarding has failed, or before it forwards."):
+        if answered:
+            expect_value(other, "a", value, "2", "that Put was answered while pb-1 could not reach pb-2")
     await service.finish(put, 'Put("a", "2") by ck-1')
     await service.check(other, "a", "2")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B2 B3", symptom="wrong")
+@graded(part="B+", points=1, within=60.0, rules="B3 B2", symptom="wrong")
 async def test_retried_append_reaches_backup(cluster: Cluster) -> None:
     """A retried Append reaches the backup, too.
 
     For a second and a half, everything that pb-1 sends to pb-2 is lost. So a retry and an Append by another clerk may
-    be waiting at the same time when the link is repaired. Then pb-1 is killed, to see what pb-2 has. Catches: a primary
-    that does not forward the retry, because it has already recorded the operation as executed; a primary that forwards
-    the new value instead of the Append.
+    be waiting at the same time when the link is repaired. Then pb-1 is killed, to see what pb-2 has. Also looks for: a
+    primary that forwards the new value instead of the Append.
     """
     service = await Service.start(cluster, 2)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -210,16 +215,18 @@ async def test_retried_append_reaches_backup(cluster: Cluster) -> None:
     await service.finish(later, 'Append("k", "S") by ck-2')
     await service.kill_primary("pb-1")
     value = await service.get(ck, "k")
-    expect_letters(ck, "k", value, "RS", "both Appends were answered before pb-1 was killed")
+    with catches(
+        lost="a primary that does not forward a retry, because it has already recorded the operation as executed."
+    ):
+        expect_letters(ck, "k", value, "RS", "both Appends were answered before pb-1 was killed")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B1 B3", symptom="wrong")
+@graded(part="B+", points=1, within=60.0, rules="B3 B1", symptom="wrong")
 async def test_lost_reply_of_backup(cluster: Cluster) -> None:
     """Primary and backup stay equal when a reply of the backup is lost.
 
     The backup has executed A, but its reply does not reach pb-1. Then another clerk appends B, and A is retried only
-    after that. Then pb-1 is killed, to see what pb-2 has. Catches: a primary that executes A only when it is retried.
-    Then the two servers execute A and B in different orders.
+    after that. Then pb-1 is killed, to see what pb-2 has.
     """
     service = await Service.start(cluster, 2)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -242,7 +249,11 @@ async def test_lost_reply_of_backup(cluster: Cluster) -> None:
     value = await service.get(other, "k")
     expect_letters(other, "k", value, "AB", "both Appends were answered")
     await service.kill_primary("pb-1")
-    await service.check(other, "k", value, UNCHANGED)
+    with catches(
+        wrong="a primary that goes on to B while A is unconfirmed, so that the two servers execute them in different "
+        "orders."
+    ):
+        await service.check(other, "k", value, UNCHANGED)
 
 
 # --- transfer --------------------------------------------------------------------------------------------------------
@@ -269,13 +280,13 @@ def lose_if(cluster: Cluster, is_lost: Callable[[Message], bool]) -> Trap:
     async def lose(message: Message) -> None:
         message.drop()
 
-    def catches(message: Message) -> bool:
+    def is_caught(message: Message) -> bool:
         if not is_lost(message):
             return False
         cluster.spawn(lose(message))  # it runs when the trap holds the message
         return True
 
-    return cluster.trap_if(catches)
+    return cluster.trap_if(is_caught)
 
 
 def survives_slow_transfers(cluster: Cluster) -> bool:
@@ -316,7 +327,7 @@ async def test_primary_dies_before_transfer(cluster: Cluster) -> None:
     """A backup that did not get the data never serves.
 
     pb-2 has become backup, but pb-1 and pb-2 cannot reach each other. Then pb-1 dies. The data is lost, so no server
-    may answer. Catches: a backup that becomes primary without the data.
+    may answer.
     """
     service = await Service.start(cluster, 1)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -328,8 +339,9 @@ async def test_primary_dies_before_transfer(cluster: Cluster) -> None:
     await cluster.sleep(5 * PING_INTERVAL)
     await cluster.kill("pb-1")
     get = cluster.spawn(other.get("a"))
-    if await cluster.finishes(get, 2.0):
-        expect_value(other, "a", get.result(), "1", "pb-1 is dead, and its messages to pb-2 were held back")
+    with catches(lost="a backup that becomes primary without the data."):
+        if await cluster.finishes(get, 2.0):
+            expect_value(other, "a", get.result(), "1", "pb-1 is dead, and its messages to pb-2 were held back")
     cluster.cancel(get)
 
 
@@ -360,8 +372,7 @@ async def test_primary_dies_around_transfer(cluster: Cluster) -> None:
     pb-1 is cut off from the view service before its new backup pb-2 has any data. So pb-2 becomes primary as soon as it
     reports that it has the data. The first requests between the two arrive one by one, with time for Pings in between.
     Then pb-1 dies. If pb-2 has become primary, it must have everything. In a course without rule B11 or B12, only the
-    first part of the data arrives, and pb-2 need not answer. Catches: a backup that pings with the number of the new
-    view, or answers clerks, before it has all the data.
+    first part of the data arrives, and pb-2 need not answer.
     """
     service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")
@@ -388,9 +399,12 @@ async def test_primary_dies_around_transfer(cluster: Cluster) -> None:
         await cluster.sleep(3 * PING_INTERVAL)
     await cluster.kill("pb-1")
     await cluster.sleep(3 * PING_INTERVAL)
-    if (await service.view()).primary == "pb-2":
-        for key, value in values.items():
-            await service.check(ck, key, value, "pb-2 has become primary, so it must have all the data")
+    with catches(
+        lost="a backup that pings with the number of the new view, or answers clerks, before it has all the data."
+    ):
+        if (await service.view()).primary == "pb-2":
+            for key, value in values.items():
+                await service.check(ck, key, value, "pb-2 has become primary, so it must have all the data")
 
 
 @graded(part="B+", points=0.5, within=60.0, rules="B9 B13", symptom="wrong")
@@ -399,27 +413,29 @@ async def test_late_transfer(cluster: Cluster) -> None:
 
     Everything that a primary sends to its new backup arrives a second time, after the value has changed. The test does
     this for two backups, and kills the primary each time. The second of them is already primary when the copies arrive.
-    Catches: a server that replaces newer data by older data; a server that does not check who sent the data, and for
-    which view.
     """
     service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")
     await service.put(ck, "a", "0")
-    for old, new in (("pb-1", "pb-2"), ("pb-2", "pb-3")):
-        await service.add_server()
-        transfer = cluster.trap(old, new, count=math.inf, holds=False)
-        await service.until_view(old, new)
-        await service.settle()
-        transfer.close()
-        if new == "pb-3":
-            await service.kill_primary(old)
-        await service.put(ck, "a", new)
-        transfer.repeat()
-        await cluster.sleep(3 * PING_INTERVAL)
-        if new == "pb-2":
-            await service.kill_primary(old)
-        hint = f'Put("a", "{new}") was answered, and then old messages from {old} to {new} arrived again'
-        await service.check(ck, "a", new, hint)
+    with catches(
+        lost="a server that replaces newer data by older data; a server that does not check who sent the data, and "
+        "for which view."
+    ):
+        for old, new in (("pb-1", "pb-2"), ("pb-2", "pb-3")):
+            await service.add_server()
+            transfer = cluster.trap(old, new, count=math.inf, holds=False)
+            await service.until_view(old, new)
+            await service.settle()
+            transfer.close()
+            if new == "pb-3":
+                await service.kill_primary(old)
+            await service.put(ck, "a", new)
+            transfer.repeat()
+            await cluster.sleep(3 * PING_INTERVAL)
+            if new == "pb-2":
+                await service.kill_primary(old)
+            hint = f'Put("a", "{new}") was answered, and then old messages from {old} to {new} arrived again'
+            await service.check(ck, "a", new, hint)
 
 
 async def delay_data(service: Service, primary: str) -> tuple[Trap, Trap]:
@@ -486,14 +502,18 @@ async def test_overtaken_transfer(cluster: Cluster) -> None:
 
     The first message with data for a new backup arrives only after a Put, and then the primary is killed. The test does
     this for two backups. The second one leaves the view before the Put, and gets the old message when it is backup
-    again. In a course without rule B11 or B12, the service may stop. Catches: a backup that confirms operations without
-    the data, and then overwrites them; a backup that stores a transfer after its retry, or one from an older view.
+    again. In a course without rule B11 or B12, the service may stop.
     """
     service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")
     for key, value in (("a", "old"), ("b", "old"), ("large", random_text(cluster, LARGE))):
         await service.put(ck, key, value)
-    with slow_transfer(cluster):
+    with (
+        catches(
+            lost="a late transfer that overwrites newer operations; a backup that confirms operations without the data."
+        ),
+        slow_transfer(cluster),
+    ):
         await write_before_the_data(service, ck)
         await service.kill_primary("pb-1")
         await service.check(ck, "a", "new", "that Put was answered, and older data reached pb-2 late")
@@ -507,8 +527,7 @@ async def test_appends_during_transfer(cluster: Cluster) -> None:
     """Operations during a transfer are neither lost nor executed twice.
 
     Three clerks append while a new backup gets a megabyte over a link that delays and reorders messages; then the
-    primary is killed. Catches: a backup that overwrites new values with older data that arrives late; a primary that
-    neither transfers nor forwards an operation.
+    primary is killed.
     """
     service = await Service.start(cluster, 1)
     clerks = [await service.clerk(f"ck-{client}") for client in range(3)]
@@ -535,7 +554,11 @@ async def test_appends_during_transfer(cluster: Cluster) -> None:
     await cluster.gather(add_backup(), *(append(ck, client) for client, ck in enumerate(clerks)))
     expect_tokens(clerks[0], "k", await service.get(clerks[0], "k"), counts)
     await service.kill_primary("pb-1")
-    expect_tokens(clerks[0], "k", await service.get(clerks[0], "k"), counts)
+    with catches(
+        lost="a backup that overwrites new values with older data that arrives late; a primary that neither transfers"
+        " nor forwards an operation."
+    ):
+        expect_tokens(clerks[0], "k", await service.get(clerks[0], "k"), counts)
     for key, value in big.items():
         await service.check(clerks[0], key, value, "it was written before pb-2 became backup, and pb-1 is now dead")
 
@@ -545,8 +568,7 @@ async def test_any_text(cluster: Cluster) -> None:
     """Keys and values may be any text of any length.
 
     A clerk writes the empty string, line ends, letters of several scripts, and a megabyte. It reads them from the
-    primary and, after the primary was killed, from the former backup. Catches: messages or keys that are built by
-    joining strings, so that special characters break them.
+    primary and, after the primary was killed, from the former backup.
     """
     service = await Service.start(cluster, 2)
     ck = await service.clerk("ck-1")
@@ -566,12 +588,13 @@ async def test_any_text(cluster: Cluster) -> None:
         await service.put(ck, key, "overwritten")
         await service.put(ck, key, value)
         await service.append(ck, key, " and more")
-    for _ in range(2):
-        for key, value in values.items():
-            await service.check(ck, key, value + " and more")
-        await service.check(ck, "never written", "", "a key that was never written holds the empty string")
-        if cluster.running("pb-1"):
-            await service.kill_primary("pb-1")
+    with catches(wrong="messages or keys that are built by joining strings, so that special characters break them."):
+        for _ in range(2):
+            for key, value in values.items():
+                await service.check(ck, key, value + " and more")
+            await service.check(ck, "never written", "", "a key that was never written holds the empty string")
+            if cluster.running("pb-1"):
+                await service.kill_primary("pb-1")
 
 
 # --- interrupted transfers -------------------------------------------------------------------------------------------
@@ -588,9 +611,8 @@ async def test_transfer_without_operations(cluster: Cluster) -> None:
 
     The primary has five megabytes, four of them in 400 keys. It has also executed an Append whose clerk still waits for
     the reply. Messages to the new backup are lost or arrive twice. Then the backup is cut off for a while, misses a
-    Put, and becomes backup again. Finally the primary dies. Catches: a primary that sends the data only with the next
-    operation; a transfer without the duplicate table, or in too many small parts; a backup that counts a repeated part
-    twice; a backup that keeps its old data when it becomes backup again.
+    Put, and becomes backup again. Finally the primary dies. Also looks for: a transfer without the duplicate table, or
+    in too many small parts; a backup that counts a repeated part twice.
     """
     service = await Service.start(cluster, 1)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -613,12 +635,15 @@ async def test_transfer_without_operations(cluster: Cluster) -> None:
         cluster.join(*link)
     await service.until_view("pb-1", "pb-2")
     await until_settled_by_itself(service)
-    await service.kill_primary("pb-1", after_put=False)
-    for key in list(values)[::40]:
-        await service.check(other, key, values[key], "pb-2 had been backup for three seconds when pb-1 was killed")
+    with catches(hang="a primary that sends the data only with the next operation, or too slowly."):
+        await service.kill_primary("pb-1", after_put=False)
+    with catches(lost="a primary that sends the data only with the next operation; a backup that keeps its old data."):
+        for key in list(values)[::40]:
+            await service.check(other, key, values[key], "pb-2 had been backup for three seconds when pb-1 was killed")
     cluster.heal()
     await service.finish(append, 'Append("k", "D") by ck-1')
-    await service.check(other, "k", "D", "ck-1 appended D once, and ck-2 had read it before pb-2 started")
+    with catches(twice="a transfer without the duplicate table."):
+        await service.check(other, "k", "D", "ck-1 appended D once, and ck-2 had read it before pb-2 started")
 
 
 async def deliver_some(cluster: Cluster, count: int, besides: Collection[HeldRequest] = ()) -> None:
@@ -646,15 +671,15 @@ async def keep_writing(ck: Clerk) -> None:
         await ck.cluster.sleep(PING_INTERVAL)
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B3 B5 B9 B11 B12")
+@graded(part="B+", points=0.5, within=90.0, rules="B5 B9 B11 B12 B3")
 async def test_transfer_begins_again(cluster: Cluster) -> None:
     """A backup that leaves the view or restarts during a transfer gets all data again.
 
     First pb-2 restarts when it has only some of the data, and then gets the late messages of that transfer. When it has
     some of the data again, it is cut off from the view server and leaves the view. Before its return, all values
     change. The late messages of the second transfer arrive when the third has begun. Another clerk keeps writing. Then
-    pb-1 dies. Catches: a backup that stores or counts parts from another view; a primary that does not send a part
-    again after its backup has lost it, or that keeps waiting for a backup that has left the view.
+    pb-1 dies. Also looks for: a primary that does not send a part again after its backup has lost it, or that keeps
+    waiting for a backup that has left the view.
     """
     service = await Service.start(cluster, 1)
     ck, writer = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -693,8 +718,11 @@ async def test_transfer_begins_again(cluster: Cluster) -> None:
     cluster.cancel(writing)
     await service.kill_primary("pb-1", after_put=False)
     reader = await service.clerk("reader")
-    for key, value in values.items():
-        await service.check(reader, key, value + "!", "pb-2 had been backup for three seconds when pb-1 was killed")
+    with catches(
+        lost="a backup that stores or counts parts from another view; a primary that does not send a lost part again."
+    ):
+        for key, value in values.items():
+            await service.check(reader, key, value + "!", "pb-2 had been backup for three seconds when pb-1 was killed")
 
 
 async def deliver_until(cluster: Cluster, task: "asyncio.Task[None]", is_due: Callable[[int], bool]) -> None:
@@ -713,8 +741,7 @@ async def test_old_data_for_a_restarted_backup(cluster: Cluster) -> None:
 
     Both servers are cut off from the view service, so the view stays the same. Every second request between pb-1 and
     its new backup is held back, so pb-1 sends it again. Then "a" gets a new value, pb-2 restarts, and the old messages
-    arrive. In the end pb-2 takes over. In a course without rule B11 or B12, the service may stop. Catches: a backup
-    that accepts data because it belongs to the current view, although it was sent before the backup restarted.
+    arrive. In the end pb-2 takes over. In a course without rule B11 or B12, the service may stop.
     """
     service = await Service.start(cluster, 1)
     ck, ck_later, ck_last = [await service.clerk(f"ck-{number}") for number in (1, 2, 3)]
@@ -748,7 +775,13 @@ async def test_old_data_for_a_restarted_backup(cluster: Cluster) -> None:
     cluster.join("pb-2", "vs")
     await cluster.sleep(8 * PING_INTERVAL)
     cluster.heal()
-    with slow_transfer(cluster):
+    with (
+        catches(
+            lost="a backup that accepts data because it belongs to the current view, although it was sent before the "
+            "backup restarted."
+        ),
+        slow_transfer(cluster),
+    ):
         for task, key in ((first, "b"), (put, "a"), (later, "c")):
             await service.finish(task, f'Put("{key}", …)')
         if (await service.view()).primary == "pb-1":
@@ -783,8 +816,7 @@ async def test_backup_restarts_in_its_view(cluster: Cluster) -> None:
 
     pb-2 restarts before pb-1 has acknowledged the view, and later takes over. In a course with rules B11 and B12, its
     backup pb-3 then restarts while pb-2 is cut off from the view service. Each time a Put is under way, and its
-    confirmation arrives only after the restart. Catches: a primary that sends its data only once in each view; a
-    primary that accepts a confirmation although the backup has since fetched data that lacks the operation.
+    confirmation arrives only after the restart.
     """
     service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")
@@ -819,19 +851,22 @@ async def test_backup_restarts_in_its_view(cluster: Cluster) -> None:
     put = await restart_during_a_put(service, view.backup, ck, "b", value)
     cluster.heal()
     await service.finish(put, 'Put("b", …) by ck-1')
-    await service.check(ck, "b", value, hint)
+    with catches(
+        lost="a primary that sends its data only once in each view, or that accepts a confirmation from before the "
+        "backup's restart."
+    ):
+        await service.check(ck, "b", value, hint)
 
 
-@graded(part="B+", points=1, within=90.0, rules="A1 A4 B5 B11")
+@graded(part="B+", points=1, within=90.0, rules="B11 B5 A1 A4")
 async def test_backup_without_data(cluster: Cluster) -> None:
     """No data is lost while a server that has it is alive.
 
     pb-1 cannot reach its new backup pb-2. Then, for a second, pb-1 cannot reach the view service either. pb-2 is alive
     all the time but has no data. Later pb-2 gets the data, but it can report this to the view service only after pb-1
     has restarted, and after pb-2 itself has seemed dead. Then the next primary restarts, while only old Pings of its
-    backup arrive, so that this backup never seems dead. Catches: a backup that becomes primary without the data; a view
-    service that removes the only server with the data from the view; a restarted primary whose Pings look as if it
-    still had the data.
+    backup arrive, so that this backup never seems dead. Also looks for: a view service that removes the only server
+    with the data from the view; a restarted primary whose Pings look as if it still had the data.
     """
     service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")
@@ -853,7 +888,8 @@ async def test_backup_without_data(cluster: Cluster) -> None:
     await restart_primary(service, view, TRANSFER_WITHIN, backup_seems_dead=True)
     cluster.cancel(writing)
     ck = await service.clerk("ck-2")
-    await service.check(ck, "a", "1", hint)
+    with catches(lost="a backup that becomes primary without the data."):
+        await service.check(ck, "a", "1", hint)
     view = await service.until_backup()
     await service.settle()
     await restart_primary(service, view, 0.0, backup_seems_dead=False)
@@ -894,8 +930,8 @@ async def test_next_backup(cluster: Cluster) -> None:
     """A new backup that dies during its transfer does not block the service.
 
     pb-2 dies when it has some of the data. A Put must then be answered. pb-2 comes back and dies again. Then pb-3
-    becomes backup, no clerk sends a request, and pb-1 dies. Catches: a primary or a view service that waits for a dead
-    server; a primary that does not send data to its new backup because the previous backup had it.
+    becomes backup, no clerk sends a request, and pb-1 dies. Also looks for: a primary or a view service that waits for
+    a dead server.
     """
     service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")
@@ -920,7 +956,8 @@ async def test_next_backup(cluster: Cluster) -> None:
     await until_settled_by_itself(service)
     await service.kill_primary("pb-1", after_put=False)
     reader = await service.clerk("reader")
-    await service.check(reader, "a", "2", "pb-3 had been backup for three seconds when pb-1 was killed")
+    with catches(lost="a primary that does not send data to its new backup because the previous backup had it."):
+        await service.check(reader, "a", "2", "pb-3 had been backup for three seconds when pb-1 was killed")
 
 
 @graded(part="B+", points=1, within=60.0, rules="B5 B8", symptom="wrong")
@@ -930,12 +967,17 @@ async def test_backup_comes_back(cluster: Cluster) -> None:
     pb-2 executes an Append, but its reply to pb-1 is lost. Then pb-2 leaves the view, and pb-3 gets the data from pb-1,
     but not the Append. pb-3 becomes primary and pb-2 its backup. Another clerk appends, the first one repeats its
     Append, and pb-3 dies. If the transfer does not end without the Append, the test tries again with more data, and
-    with pb-2 and pb-3 in each other's roles. Catches: a server that keeps old values or an old duplicate table when it
-    is no longer in the view, and adds the transfer to them.
+    with pb-2 and pb-3 in each other's roles.
     """
     service = await Service.start(cluster, 3)
     other = await service.clerk("ck-2")
-    with slow_transfer(cluster):
+    with (
+        catches(
+            wrong="a server that keeps old values or an old duplicate table when it is no longer in the view, and adds "
+            "the transfer to them."
+        ),
+        slow_transfer(cluster),
+    ):
         if not await bring_backup_back(service, await service.clerk("ck-1"), other, is_empty=True):
             await service.put(other, "large", random_text(cluster, LARGE))
             await settled_view(service)
@@ -996,8 +1038,7 @@ async def test_long_keys(cluster: Cluster) -> None:
     """Keys may be as long as values.
 
     While the backup cannot be reached, two clerks each write a key of a million characters. Then the backup dies, and
-    the next backup must have both keys when the primary is killed. Catches: a server that refuses or shortens long
-    keys; a transfer that loses them.
+    the next backup must have both keys when the primary is killed.
     """
     service = await Service.start(cluster, 2)
     clerks = [await service.clerk(f"ck-{number}") for number in range(2)]
@@ -1016,10 +1057,11 @@ async def test_long_keys(cluster: Cluster) -> None:
     await service.until(lambda view: "pb-3" in (view.primary, view.backup), "pb-3 to replace the backup")
     await service.settle()
     await service.kill_primary()
-    for number in (0, -1):
-        await service.check(
-            clerks[0], keys[number], clerks[number].name, "that Put was answered before pb-3 joined the view"
-        )
+    with catches(lost="a server that refuses or shortens long keys; a transfer that loses them."):
+        for number in (0, -1):
+            await service.check(
+                clerks[0], keys[number], clerks[number].name, "that Put was answered before pb-3 joined the view"
+            )
 
 
 # --- requests that come late or twice --------------------------------------------------------------------------------
@@ -1033,9 +1075,9 @@ async def test_late_duplicate(cluster: Cluster) -> None:
     later. Another clerk overwrites the value of the Puts. After that, the delayed copies arrive. The copies of a third
     clerk also include Gets, and a Put that changes nothing. Then pb-1 is killed, to see what pb-2 has. In the
     simulation, a hundred more clerks write before the copies arrive. That part does not count for points. In a course
-    without rule B13, only the clerk's last request is copied. Catches: a server that recognises repeated requests only
-    if they are the clerk's newest, if they are Appends, if they had an effect, or (in the simulation) if the clerk has
-    written recently; a Get that lowers or deletes its client's number in the duplicate table.
+    without rule B13, only the clerk's last request is copied. Looks for: a server that recognises repeated requests
+    only if they are the clerk's newest, if they are Appends, if they had an effect, or (in the simulation) if the clerk
+    has written recently; a Get that lowers or deletes its client's number in the duplicate table.
     """
     service = await Service.start(cluster, 2)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -1050,7 +1092,8 @@ async def test_late_duplicate(cluster: Cluster) -> None:
         await service.put(ck, "p", value)
     due = cluster.now() + (2.0 if cluster.world == "process" else 5.0)  # a server may forget clients after a while
     await service.put(other, "p", "newest")
-    await service.check_late_copies(await service.clerk("ck-3"), other, ["pb-1"], "c", only_newest)
+    with catches(lost="a late copy of an earlier request that is executed again."):
+        await service.check_late_copies(await service.clerk("ck-3"), other, ["pb-1"], "c", only_newest)
     for number in range(GUESTS if cluster.world == "sim" else 0):  # real processes would take too long
         guest = await service.clerk(f"guest-{number}")
         await service.put(guest, "guest", guest.name)

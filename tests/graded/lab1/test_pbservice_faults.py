@@ -42,6 +42,7 @@ from labs.testing import (
     Message,
     Storm,
     about,
+    catches,
     expect_equal,
     graded,
     shown,
@@ -65,7 +66,7 @@ async def test_at_most_once_with_backup(cluster: Cluster) -> None:
     """at-most-once Append; two unreliable servers.
 
     A clerk sends a hundred Appends to a service with a primary and a backup, while requests and replies get lost. Then
-    the primary is killed. Catches: a duplicate table that works only without a backup.
+    the primary is killed.
     """
     service = await Service.start(cluster, 2)
     service.make_unreliable()
@@ -73,16 +74,17 @@ async def test_at_most_once_with_backup(cluster: Cluster) -> None:
     for number in range(100):
         await ck.append("counter", str(number))
     expected = "".join(map(str, range(100)))
-    await service.check(ck, "counter", expected, "each Append has to be executed exactly once")
-    await service.kill_primary("pb-1")
-    await service.check(ck, "counter", expected, UNCHANGED)
+    with catches(twice="a retried Append that the primary or the backup executes again."):
+        await service.check(ck, "counter", expected, "each Append has to be executed exactly once")
+        await service.kill_primary("pb-1")
+        await service.check(ck, "counter", expected, UNCHANGED)
 
 
 @graded(part="B+", points=0.5, within=120.0, rules="B2 B3", unhurried=True, symptom="wrong")
 async def test_ten_appenders_unreliable(cluster: Cluster) -> None:
     """Concurrent Append()s to the same key; unreliable.
 
-    Ten clerks send ten Appends each, while requests and replies get lost. Then the primary is killed. Catches: an
+    Ten clerks send ten Appends each, while requests and replies get lost. Then the primary is killed. Looks for: an
     Append that only one replica executes, or that the replicas execute in different orders, because a reply was lost.
     """
     service = await Service.start(cluster, 2)
@@ -90,12 +92,12 @@ async def test_ten_appenders_unreliable(cluster: Cluster) -> None:
     await concurrent_appends(cluster, service, clients=10, count=10)
 
 
-@graded(part="B+", points=1, within=120.0, rules="B1 B8")
+@graded(part="B+", points=1, within=120.0, rules="B8 B1")
 async def test_reads_never_go_back(cluster: Cluster) -> None:
     """Reads never go back to older values; unreliable servers that restart at once.
 
     Two clerks append to one key and read it, while servers crash and restart so quickly that the view server does not
-    notice their silence. Each value that a clerk reads must begin with the value that it read before. Catches: a
+    notice their silence. Each value that a clerk reads must begin with the value that it read before. Looks for: a
     restarted server that continues as primary or backup without its data; stale reads.
     """
     service = await Service.start(cluster, 3)
@@ -121,20 +123,23 @@ async def test_reads_never_go_back(cluster: Cluster) -> None:
     expect_tokens(clerks[0], "0", await service.get(clerks[0], "0"), counts)
 
 
-@graded(part="B+", points=1, within=60.0, rules="A1 B8")
+@graded(part="B+", points=1, within=60.0, rules="B8 A1")
 async def test_primary_restarts_at_once(cluster: Cluster) -> None:
     """The data survives when the primary restarts at once.
 
     pb-1 is killed and started again before the view server can notice its silence. It must become backup, and have the
-    data when pb-2 is killed. Catches: a restarted server that continues as primary without data, because the view still
-    names it; a view service that never notices the restart.
+    data when pb-2 is killed.
     """
     service = await Service.start(cluster, 2)
     ck = await service.clerk("ck-1")
     await service.put(ck, "a", "1")
     await cluster.kill("pb-1")
     await cluster.restart("pb-1")
-    await service.check(ck, "a", "1", "it was written while pb-2 was backup, and only pb-1 has restarted")
+    with catches(
+        lost="a restarted server that continues as primary without data, because the view still names it; a view "
+        "service that never notices the restart."
+    ):
+        await service.check(ck, "a", "1", "it was written while pb-2 was backup, and only pb-1 has restarted")
     await service.put(ck, "a", "2")
     await service.until_view("pb-2", "pb-1")
     await service.settle()
@@ -142,15 +147,13 @@ async def test_primary_restarts_at_once(cluster: Cluster) -> None:
     await service.check(ck, "a", "2", "that Put was answered, and pb-1 was backup when pb-2 was killed")
 
 
-@graded(part="B+", points=1, within=60.0, rules="A4 B8", symptom="wrong")
+@graded(part="B+", points=1, within=60.0, rules="B8 A4", symptom="wrong")
 async def test_lone_primary_restarts(cluster: Cluster) -> None:
     """A lone primary that restarts does not serve without its data.
 
     The only server is killed and started again before the view server can notice its silence. In a second service, it
     starts again only after the view server has given it up for dead. Its data is lost, so any answer would be wrong.
-    Catches: a view service that makes no new view after the restart, so that the server cannot tell it from its first
-    start; a view service that takes a server which it has forgotten for a new one; a server that answers in the new
-    view, although it has no data.
+    Also looks for: a view service that takes a server which it has forgotten for a new one.
     """
 
     async def restart(prefix: str, after: float) -> None:
@@ -178,8 +181,12 @@ async def test_lone_primary_restarts(cluster: Cluster) -> None:
                 )
         cluster.cancel(get)
 
-    await restart("", after=0.0)
-    await restart("second-", after=2 * DEAD_PINGS * PING_INTERVAL)
+    with catches(
+        wrong="a restarted server that takes itself for new and answers; a view service that makes no new view after "
+        "the restart."
+    ):
+        await restart("", after=0.0)
+        await restart("second-", after=2 * DEAD_PINGS * PING_INTERVAL)
 
 
 # --- old primaries ---------------------------------------------------------------------------------------------------
@@ -198,11 +205,12 @@ async def test_delayed_get_finishes(cluster: Cluster) -> None:
     """A Get sent to an old primary is answered once the network heals.
 
     pb-1 is cut off from the view service and replaced. A Get that was held back arrives there right after a=111 was
-    written at pb-2. Then all links are repaired. Catches: a clerk or an old primary that hangs forever.
+    written at pb-2. Then all links are repaired.
     """
     service, get = await delayed_get(cluster)
     await not_stale(cluster, get, "1", OLD_PRIMARY)
-    await heals(service, get, "111")
+    with catches(hang="a clerk or an old primary that hangs forever."):
+        await heals(service, get, "111")
 
 
 @graded(part="B+", points=1, within=60.0, rules="B3 B4", symptom="wrong")
@@ -210,8 +218,7 @@ async def test_get_after_put(cluster: Cluster) -> None:
     """A Get that starts after a Put returns no older value.
 
     pb-1 cannot reach the view service, and is replaced. Its former backup pb-2 becomes primary, restarts, and becomes
-    the backup of pb-3. The clerk of pb-1 sends its Get only after another clerk's Put of a=111 was answered. Catches: a
-    backup that confirms requests from the primary of an older view; stale reads.
+    the backup of pb-3. The clerk of pb-1 sends its Get only after another clerk's Put of a=111 was answered.
     """
     service, ck_old, ck_new = await two_clerks(cluster, 3)
     cluster.cut("pb-1", "vs")
@@ -222,7 +229,10 @@ async def test_get_after_put(cluster: Cluster) -> None:
     await service.until_view("pb-3", "pb-2")
     await service.put(ck_new, "a", "111")
     get = cluster.spawn(ck_old.get("a"))
-    await not_stale(cluster, get, "1", OLD_PRIMARY)
+    with catches(
+        wrong="a primary that answers Gets alone; a backup that confirms requests from the primary of an older view."
+    ):
+        await not_stale(cluster, get, "1", OLD_PRIMARY)
     await heals(service, get, "111")
 
 
@@ -232,7 +242,6 @@ async def test_pings_that_hang(cluster: Cluster) -> None:
 
     pb-1 is cut off from the view service and replaced. Its Pings do not fail: they just get no reply, so pb-1 does not
     notice that it is cut off. (In the other tests the Pings fail, and a server could stop serving because of that.)
-    Catches: a primary that answers Gets without asking its backup, even if only for keys that it does not have.
     """
     service, ck_old, ck_new = await two_clerks(cluster, 2)
     ck_old_2 = await clerk_of_old_primary(service)
@@ -243,7 +252,10 @@ async def test_pings_that_hang(cluster: Cluster) -> None:
     await service.put(ck_new, "a", "111")
     await ask_for_a_new_key(service, ck_old_2, ck_new)
     get = cluster.spawn(ck_old.get("a"))
-    await not_stale(cluster, get, "1", OLD_PRIMARY)
+    with catches(
+        wrong="a primary that answers Gets without asking its backup, even if only for keys that it does not have."
+    ):
+        await not_stale(cluster, get, "1", OLD_PRIMARY)
     cluster.release("pb-1", "vs")
     await heals(service, get, "111")
 
@@ -252,8 +264,7 @@ async def test_pings_that_hang(cluster: Cluster) -> None:
 async def test_primary_that_slept(cluster: Cluster) -> None:
     """A primary that was paused returns no old values when it resumes.
 
-    pb-1 is paused (SIGSTOP) for longer than five intervals, and a Get is waiting for it when it resumes. Catches: a
-    primary that still believes it is primary, and answers without asking its backup.
+    pb-1 is paused (SIGSTOP) for longer than five intervals, and a Get is waiting for it when it resumes.
     """
     service, ck_old, ck_new = await two_clerks(cluster, 2)
     cluster.pause("pb-1")
@@ -262,19 +273,18 @@ async def test_primary_that_slept(cluster: Cluster) -> None:
     get = cluster.spawn(ck_old.get("a"))
     await cluster.sleep(0.2)
     cluster.resume("pb-1")
-    await not_stale(cluster, get, "1", OLD_PRIMARY)
+    with catches(wrong="a primary that still believes it is primary, and answers without asking its backup."):
+        await not_stale(cluster, get, "1", OLD_PRIMARY)
     await heals(service, get, "111")
 
 
-@graded(part="B+", points=5, within=60.0, rules="B1 B3", symptom="wrong")
+@graded(part="B+", points=5, within=60.0, rules="B3 B1", symptom="wrong")
 async def test_ping_confirms_no_get(cluster: Cluster) -> None:
     """The reply to a Ping confirms no Get, whether it is fresh or late.
 
     First, pb-1 and pb-2 hear nothing from each other for half a second, but both keep pinging. A Get must wait. Then
     pb-1 is paused while it waits for the reply to a Ping, which still names it as primary. pb-2 takes over, and a=111
-    is written there. When pb-1 resumes, it finds the old reply and a new Get, and can reach no other server. Catches: a
-    primary that trusts its last Ping instead of asking its backup, even if it holds a lock during each Ping and stops
-    serving when a Ping fails; a primary that answers a Get when it cannot reach its backup.
+    is written there. When pb-1 resumes, it finds the old reply and a new Get, and can reach no other server.
     """
     service, ck_old, ck_new = await two_clerks(cluster, 2)
     for name in service.servers:
@@ -283,7 +293,10 @@ async def test_ping_confirms_no_get(cluster: Cluster) -> None:
     ck, before = await service.clerk("ck-1"), await service.view()
     # In a course without rule B12, a primary that waits for its backup may stop pinging. It must not seem dead yet.
     seconds = 0.5 if cluster.parameters.get("timeouts", True) else 2 * PING_INTERVAL
-    with cluster.silence(service.servers):
+    with (
+        catches(wrong="a primary that answers a Get when it cannot reach its backup."),
+        cluster.silence(service.servers),
+    ):
         get = cluster.spawn(ck.get("a"))
         if await cluster.finishes(get, seconds) and await service.view() == before:
             with about(asked=ck.name, key="a", servers=service.servers):
@@ -303,7 +316,8 @@ async def test_ping_confirms_no_get(cluster: Cluster) -> None:
     get = cluster.spawn(ck_old.get("a"))
     await cluster.sleep(2 * PING_INTERVAL)  # until the Get has arrived
     cluster.resume("pb-1")
-    await not_stale(cluster, get, "1", "pb-1 was replaced while it was paused, and could not reach pb-2")
+    with catches(wrong="a primary that trusts its last Ping instead of asking its backup."):
+        await not_stale(cluster, get, "1", "pb-1 was replaced while it was paused, and could not reach pb-2")
     cluster.cancel(get)
 
 
@@ -327,9 +341,7 @@ async def test_old_primary_completes_no_append(cluster: Cluster) -> None:
     """An old primary completes no Append.
 
     pb-2 is primary and pb-3 its backup. pb-1 does not know that, because its Pings hang, and still forwards an Append
-    to pb-2. By then, pb-2 has executed more operations than pb-1. Then pb-2 is killed. Catches: a server that executes
-    an operation forwarded by an old primary, or that confirms it as a duplicate. The old primary then answers the
-    clerk, but pb-3 never gets the Append.
+    to pb-2. By then, pb-2 has executed more operations than pb-1. Then pb-2 is killed.
     """
     service, ck_old, ck_new = await two_clerks(cluster, 3)
     cluster.hold("pb-1", "vs")
@@ -340,7 +352,10 @@ async def test_old_primary_completes_no_append(cluster: Cluster) -> None:
     append = cluster.spawn(ck_old.append("k", "old"))
     answered = await cluster.finishes(append, A_WHILE)
     await service.kill_primary("pb-2")
-    await check_old_append(service, ck_new, answered, "pb-1, an old primary")
+    with catches(
+        lost="a server that executes an operation forwarded by an old primary, or that confirms it as a duplicate."
+    ):
+        await check_old_append(service, ck_new, answered, "pb-1, an old primary")
     cluster.release("pb-1", "vs")
     await finish_old_append(service, ck_new, append)
 
@@ -397,24 +412,26 @@ async def test_replaced_while_requests_wait(cluster: Cluster) -> None:
 
     Three times, the primary is cut off from the view service and replaced. It gets a Get and an Append, and then learns
     of the new view. The first time, this view has no backup, and the old backup's confirmation arrives just afterwards.
-    The other times, the old backup cannot be reached, but the new one can. Catches: a primary that does not check its
-    role again after a call, after a pause between two tries, or after it has waited for a lock.
+    The other times, the old backup cannot be reached, but the new one can.
     """
     service = await Service.start(cluster, 2)
     clerks = [await service.clerk(name) for name in ("reader", "writer")]
     await service.put(clerks[1], "a", "1")
-    await replace_while_requests_wait(service, clerks, get_first=True, confirms=True)
-    await service.add_server()
-    for get_first in (True, False):
-        await replace_while_requests_wait(service, clerks, get_first, confirms=False)
+    with catches(
+        wrong="a primary that does not check its role again after a call, after a pause between two tries, or after "
+        "it has waited for a lock."
+    ):
+        await replace_while_requests_wait(service, clerks, get_first=True, confirms=True)
+        await service.add_server()
+        for get_first in (True, False):
+            await replace_while_requests_wait(service, clerks, get_first, confirms=False)
 
 
 @graded(part="B+", points=1, within=60.0, rules="B4", symptom="wrong")
 async def test_backup_executes_nothing_by_itself(cluster: Cluster) -> None:
     """A backup executes no requests from clerks.
 
-    pb-1 was primary and is now backup. A clerk that can reach only pb-1 still believes that pb-1 is primary. Catches: a
-    server that answers clerks even when it is not primary.
+    pb-1 was primary and is now backup. A clerk that can reach only pb-1 still believes that pb-1 is primary.
     """
     service, ck_old, ck_new = await two_clerks(cluster, 2)
     cluster.cut("pb-1", "vs")
@@ -424,17 +441,17 @@ async def test_backup_executes_nothing_by_itself(cluster: Cluster) -> None:
     await service.settle()
     append = cluster.spawn(ck_old.append("k", "old"))
     answered = await cluster.finishes(append, A_WHILE)
-    await check_old_append(service, ck_new, answered, "pb-1, the backup")
+    with catches(wrong="a server that answers clerks even when it is not primary."):
+        await check_old_append(service, ck_new, answered, "pb-1, the backup")
     await finish_old_append(service, ck_new, append)
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B4 B6 B12", symptom="hang")
+@graded(part="B+", points=0.5, within=60.0, rules="B12 B6 B4", symptom="hang")
 async def test_mutual_forwarding(cluster: Cluster) -> None:
     """The old and the new primary do not deadlock by calling each other.
 
     pb-2 is primary and pb-1 its backup, but pb-1 does not know that yet. pb-1 forwards an Append to pb-2 while pb-2
-    sends its data to pb-1. Catches: servers that hold a lock during a call, so that the two servers block each other
-    forever.
+    sends its data to pb-1.
     """
     service, ck_old, ck_new = await two_clerks(cluster, 2)
     cluster.tap("vs", Faults(request_lost=1.0), sources=["pb-1"])
@@ -450,8 +467,9 @@ async def test_mutual_forwarding(cluster: Cluster) -> None:
     await cluster.sleep(0.2)
     cluster.untap("vs")
     cluster.heal()
-    await service.finish(new, 'Append("k", "N") by ck-new, after the network had healed,')
-    await service.finish(old, 'Append("k", "O") by ck-old, after the network had healed,')
+    with catches(hang="servers that hold a lock during a call, so that the two servers block each other forever."):
+        await service.finish(new, 'Append("k", "N") by ck-new, after the network had healed,')
+        await service.finish(old, 'Append("k", "O") by ck-old, after the network had healed,')
     value = await service.get(ck_new, "k")
     expect_letters(ck_new, "k", value, "NO", "both Appends were answered")
 
@@ -464,8 +482,8 @@ async def test_clerk_keeps_trying(cluster: Cluster) -> None:
     """A clerk retries until it gets an answer.
 
     The clerk sends a request before there is any server. Later it cannot reach the primary for five seconds, and after
-    the first of them not the view service either. Catches: a clerk that gives up; a clerk that retries without a pause,
-    because the view has no primary or because a call has failed.
+    the first of them not the view service either. Looks for: a clerk that gives up; a clerk that retries without a
+    pause, because the view has no primary or because a call has failed.
     """
     service = Service(cluster)
     await service.start_view_server()
@@ -490,12 +508,11 @@ async def test_clerk_keeps_trying(cluster: Cluster) -> None:
     expect_value(ck, "a", value, "1")
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B7 B12", symptom="wrong")
+@graded(part="B+", points=0.5, within=60.0, rules="B12 B7", symptom="wrong")
 async def test_slow_view_server(cluster: Cluster) -> None:
     """A slow view server does not slow down the service.
 
-    pb-1 is the only server, and its Pings take 0.4 s. Puts must not wait for these Pings. Catches: a lock that is held
-    during the Ping.
+    pb-1 is the only server, and its Pings take 0.4 s. Puts must not wait for these Pings.
     """
     service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")
@@ -513,22 +530,20 @@ async def test_slow_view_server(cluster: Cluster) -> None:
         slow.append(sum(duration > PING_INTERVAL for duration in durations))
         if slow[-1] < 3:
             return
-    with about(asked=ck.name, key="k", servers=["pb-1", "vs"]):
+    with catches(wrong="a lock that is held during the Ping."), about(asked=ck.name, key="k", servers=["pb-1", "vs"]):
         raise AssertionError(
             f"in three rounds of 20 Puts, {', '.join(map(str, slow))} of them took more than {PING_INTERVAL} s, "
             f"expected fewer than 3. Does pb-1 answer clerks while it waits for the reply to a Ping?"
         )
 
 
-@graded(part="B+", points=1, within=60.0, rules="B9 B14", symptom="wrong")
+@graded(part="B+", points=1, within=60.0, rules="B14 B9", symptom="wrong")
 async def test_restart_before_acknowledgement(cluster: Cluster) -> None:
     """No Put is lost if the first primary restarts before it has acknowledged its view.
 
     One Ping of pb-1 gets through, so pb-1 learns that it is primary. Its earlier Pings arrive late, the next ones are
     lost, and pb-1 restarts. If it answered a Put before that, the value must not be lost. This service may stop, so a
-    second one must show that the solution can answer at all. Catches: a server that answers clerks before the view
-    service has replied to its acknowledgement, or that takes a late reply to Ping(0) for that reply. If this server
-    restarts, it is still the primary of view 1, but has lost its data.
+    second one must show that the solution can answer at all.
     """
     service = Service(cluster)
     await service.start_view_server()
@@ -564,9 +579,10 @@ async def test_restart_before_acknowledgement(cluster: Cluster) -> None:
     await cluster.restart("pb-1")
     reader = await service.clerk("ck-2")
     get = cluster.spawn(reader.get("a"))
-    if await cluster.finishes(get, A_WHILE) and answered:
-        hint = "that Put was answered while the Pings of pb-1 were held back, and then pb-1 restarted"
-        expect_value(reader, "a", get.result(), "1", hint)
+    with catches(lost="a server that answers clerks before the view service has replied to its acknowledgement."):
+        if await cluster.finishes(get, A_WHILE) and answered:
+            hint = "that Put was answered while the Pings of pb-1 were held back, and then pb-1 restarted"
+            expect_value(reader, "a", get.result(), "1", hint)
     cluster.cancel(get, put)
     await service.check_new_service()
 
@@ -608,20 +624,22 @@ async def expect_to_stay(service: Service, part: str, silent: bool) -> None:
         expect_equal("GetView()", after, before, f"the Pings of {name} were lost for less than two intervals")
 
 
-@graded(part="B+", points=0.25, within=60.0, rules="A1 B9 B12")
+@graded(part="B+", points=0.25, within=60.0, rules="B12 A1 B9")
 async def test_lost_pings(cluster: Cluster) -> None:
     """One or two lost Pings do not count as a death.
 
     The Pings of the primary are lost for less than two intervals, and then those of the backup. First the lost Pings
     fail at once, and then they just get no reply. If a server pings once per interval, the view server never misses
-    five of its Pings in a row. Catches: servers that ping less than once per interval, or that wait long for the reply
-    to a lost Ping.
+    five of its Pings in a row.
     """
     service = await Service.start(cluster, 2)
     await service.put(await service.clerk("ck-1"), "a", "1")
-    for silent in (False, True):
-        for part in ("primary", "backup"):
-            await expect_to_stay(service, part, silent)
+    with catches(
+        wrong="servers that ping less than once per interval, or that wait long for the reply to a lost Ping."
+    ):
+        for silent in (False, True):
+            for part in ("primary", "backup"):
+                await expect_to_stay(service, part, silent)
 
 
 async def overtaken_reply(service: Service, change: Awaitable[object], primary: str, backup: str) -> Message | None:
@@ -678,8 +696,7 @@ async def test_late_replies_to_pings(cluster: Cluster) -> None:
 
     pb-2 becomes backup, pb-1 dies, and pb-3 becomes backup. Each time, a reply with the old view reaches the primary
     late. If it pings again without waiting for that reply, the new view overtakes the old one: twice by a moment, and
-    the third time until the backup has the data. A Put follows each late reply. Finally pb-2 dies. Catches: a server
-    that enters every view that differs from its own. It then deletes its data, or answers without its backup.
+    the third time until the backup has the data. A Put follows each late reply. Finally pb-2 dies.
     """
     service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")
@@ -700,8 +717,9 @@ async def test_late_replies_to_pings(cluster: Cluster) -> None:
     await put_after_reply(service, ck, "e", late)
     await cluster.until_sent("pb-3", "vs", 3, VIEW_WITHIN)  # it reports that it has the data
     await service.kill_primary("pb-2", after_put=False)
-    for key in "abcde":
-        await service.check(ck, key, "1", "that Put was answered, and only one server has failed at a time")
+    with catches(lost="a server that enters every view that differs from its own, even an older one."):
+        for key in "abcde":
+            await service.check(ck, key, "1", "that Put was answered, and only one server has failed at a time")
 
 
 # --- number of calls -------------------------------------------------------------------------------------------------
@@ -751,7 +769,7 @@ async def test_few_calls(cluster: Cluster) -> None:
     The test counts the calls of the primary, the backup and a clerk in several situations. First there are no requests,
     and then thirty Gets. Then the backup restarts, and the primary does not hear of the new view. Then the backup
     cannot be reached, first before it has the data, and again after that. Then an old primary does not know that it was
-    replaced. Finally all data is lost. Catches: loops that retry without a pause, after a refusal or a failed call; a
+    replaced. Finally all data is lost. Looks for: loops that retry without a pause, after a refusal or a failed call; a
     clerk that asks the view service before each Get; a server that waits over ten seconds for a reply.
     """
     service = await Service.start(cluster, 2)
@@ -821,7 +839,7 @@ async def test_long_outage(cluster: Cluster) -> None:
 
     First the primary hangs, and the backup takes over. Then everything that the clerk sends is lost for more than ten
     seconds. The clerk should retry every second, and must do so at least every three seconds. Its last GetView gets no
-    reply at all. Catches: a clerk that waits half a minute for the primary or the view service; a clerk that retries
+    reply at all. Looks for: a clerk that waits half a minute for the primary or the view service; a clerk that retries
     without a pause, or with pauses that keep doubling.
     """
     service = await Service.start(cluster, 2)
@@ -858,7 +876,7 @@ async def test_long_outage(cluster: Cluster) -> None:
 # --- everything at once ----------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=0.5, within=240.0, rules="B1 B9 B13")
+@graded(part="B+", points=0.5, within=240.0, rules="B9 B13 B1")
 async def test_servers_in_a_storm(cluster: Cluster) -> None:
     """The service stays linearizable through any failures while a server with the data is alive.
 
@@ -867,7 +885,7 @@ async def test_servers_in_a_storm(cluster: Cluster) -> None:
     Twice, a server is killed. As soon as the view service has replaced it, a storm of failures begins. In this storm,
     the other servers may be paused, but they lose no data. After the first storm, one more clerk reads and writes. In
     the end all servers recover, and every request must be answered. Finally the primary is killed, and its backup must
-    have the same values. Catches: mistakes that no other test looks for.
+    have the same values. Looks for: mistakes that no other test looks for.
     """
     service = await Service.start(cluster, 5)
     storm = Storm(cluster, ["vs"], service.servers, slowness=cluster.random.choice([1.0, 4.0]))
@@ -962,15 +980,15 @@ async def help_to_start(cluster: Cluster) -> None:
                 cluster.release(name, "vs")
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B1 B5 B9 B11 B13")
+@graded(part="B+", points=0.5, within=60.0, rules="B5 B9 B11 B13 B1")
 async def test_attack_without_rules(cluster: Cluster) -> None:
     """No failure at any moment leads to a wrong answer.
 
     Servers die, restart and are paused, and links fail. The failures begin when the servers start, and several may
     happen at the same time. No answer may contradict an earlier one. Then all failures end. If the primary never died,
     it still has the data, so every request must be answered, and its backup must get the data as well: the test kills
-    the primary to see that. Otherwise a second service must show that the solution can answer at all. Catches: mistakes
-    that need two failures at the same time; a late or duplicated message that is mistaken for a new one.
+    the primary to see that. Otherwise a second service must show that the solution can answer at all. Looks for:
+    mistakes that need two failures at the same time; a late or duplicated message that is mistaken for a new one.
     """
     random = cluster.random
     service = Service(cluster)

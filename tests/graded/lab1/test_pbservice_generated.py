@@ -219,11 +219,11 @@ class PrimaryBackupPlayer(StorePlayer):
         return await two_servers_are_silent(self.service)
 
 
-@graded(part="B+", points=0, within=300.0, rules="B1 B2 B3 B5 B9", player=PrimaryBackupPlayer)
+@graded(part="B+", points=0, within=300.0, rules="B2 B3 B5 B9 B1", player=PrimaryBackupPlayer)
 async def test_generated(cluster: Cluster) -> None:
     """Generated scenarios for the primary and its backup.
 
     Faults of links last while servers are replaced, die or start, and while clerks ask both the new and the old
-    primary. Catches: mistakes that need several events in a certain order.
+    primary. Looks for: mistakes that need several events in a certain order.
     """
     await PrimaryBackupPlayer(cluster).play()

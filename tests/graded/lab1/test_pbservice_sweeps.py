@@ -16,7 +16,7 @@ SUITE = "pbservice"
 async def test_sweep_of_an_append(cluster: Cluster) -> None:
     """Each step of an Append may be stopped while the view changes.
 
-    ck-1 appends, with pb-1 as primary and pb-2 as backup. Catches: code after an `await` that relies on the view from
+    ck-1 appends, with pb-1 as primary and pb-2 as backup. Looks for: code after an `await` that relies on the view from
     before; a retry or a late message that is executed again.
     """
     stage = await Pair.start(cluster)
@@ -28,7 +28,7 @@ async def test_sweep_of_an_append(cluster: Cluster) -> None:
 async def test_sweep_of_a_get(cluster: Cluster) -> None:
     """Each step of a Get may be stopped while the view changes.
 
-    ck-1 reads, with pb-1 as primary and pb-2 as backup. Catches: a confirmation from an old view, or for another Get,
+    ck-1 reads, with pb-1 as primary and pb-2 as backup. Looks for: a confirmation from an old view, or for another Get,
     that is taken as permission to answer.
     """
     stage = await Pair.start(cluster)
@@ -41,8 +41,8 @@ async def test_sweep_of_a_get(cluster: Cluster) -> None:
 async def test_sweep_of_a_new_backup(cluster: Cluster) -> None:
     """Each step that brings a new backup up to date may be stopped while the view changes.
 
-    pb-2 becomes the backup of pb-1, and ck-1 appends. Catches: a transfer that counts for another view or another life
-    of the backup; old data that replaces new data.
+    pb-2 becomes the backup of pb-1, and ck-1 appends. Looks for: a transfer that counts for another view or another
+    life of the backup; old data that replaces new data.
     """
     stage = await Pair.start(cluster, backup=False)
     await stage.sweep(stage.add_backup(), *stage.meanwhiles, until=stage.until_replicated)
@@ -53,7 +53,7 @@ async def test_sweep_of_a_new_backup(cluster: Cluster) -> None:
 async def test_sweep_of_a_takeover(cluster: Cluster) -> None:
     """Each step of a takeover may be stopped while the view changes again.
 
-    pb-1 restarts, pb-2 takes over with pb-1 as its backup, and ck-1 puts a value. Catches: state from an earlier role
+    pb-1 restarts, pb-2 takes over with pb-1 as its backup, and ck-1 puts a value. Looks for: state from an earlier role
     that a server still uses in its new one.
     """
     stage = await Pair.start(cluster)
@@ -65,7 +65,7 @@ async def test_sweep_of_a_takeover(cluster: Cluster) -> None:
 async def test_sweep_with_a_long_wait(cluster: Cluster) -> None:
     """Each step of a transfer and an Append may be stopped for ten seconds.
 
-    pb-2 becomes the backup of pb-1, and ck-1 appends. Afterwards, the primary dies or restarts. Catches: a clerk or
+    pb-2 becomes the backup of pb-1, and ck-1 appends. Afterwards, the primary dies or restarts. Looks for: a clerk or
     server that gives up after some tries, or that begins again with a new request number; a primary that answers
     without its backup in the end.
     """

@@ -105,7 +105,7 @@ async def test_short_orders(cluster: Cluster) -> None:
     Up to three servers start, restart, fall silent and recover. A server that "lags" pings with an old number: as
     primary it acknowledges nothing, and as backup it does not report the data. Each run plays the same fixed orders.
     In the simulation, ten seeds together also play all orders of three events, which do not count for points.
-    Catches: a view server that handles each event alone, but not a second one while it still waits because of the
+    Looks for: a view server that handles each event alone, but not a second one while it still waits because of the
     first; a view server that still takes a late Ping(0) for a restart after the next Ping (rule A8).
     """
     has_both_rules = cluster.has_rule("A8") and cluster.has_rule("B11")

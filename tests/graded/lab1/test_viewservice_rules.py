@@ -21,7 +21,7 @@ from viewservice_helpers import (
 )
 
 from common.protocol import DEAD_PINGS, PING_INTERVAL, View
-from labs.testing import Cluster, Inconclusive, about, expect_equal, graded, live_memory, random_text
+from labs.testing import Cluster, Inconclusive, about, catches, expect_equal, graded, live_memory, random_text
 
 SUITE = "viewservice"
 
@@ -103,8 +103,7 @@ async def test_death_after_five_intervals(cluster: Cluster) -> None:
     the view server may check only once per interval. The test accepts 0.47 to 0.65 s. It repeats this for a backup
     whose last Ping comes shortly before such a check, and shortly after one. Then an idle server dies just after the
     primary, so that it becomes backup before its death is noticed. This server must also leave the view in time. If the
-    machine is too busy to measure these times, the result is inconclusive. Catches: a view server that counts only four
-    complete intervals, or six, or more; a view server that counts a new backup as alive without a Ping.
+    machine is too busy to measure these times, the result is inconclusive.
     """
     earliest = cluster.parameters.get("earliest_death", DEAD_PINGS * PING_INTERVAL)  # a course may allow less
     latest = (DEAD_PINGS + 1) * PING_INTERVAL
@@ -130,8 +129,10 @@ async def test_death_after_five_intervals(cluster: Cluster) -> None:
             players, "pb-3", 0, lambda view: (view.primary, view.backup) == ("pb-2", ""), 0.0, latest + PING_INTERVAL
         )
 
-    await play_from_view_1(cluster, primary_dies, exact=True)
-    await play_from_view_1(cluster, next_backup_dies, exact=True)
+    with catches(wrong="a view server that counts only four complete intervals, or six, or more."):
+        await play_from_view_1(cluster, primary_dies, exact=True)
+    with catches(wrong="a view server that counts a new backup as alive without a Ping."):
+        await play_from_view_1(cluster, next_backup_dies, exact=True)
 
 
 async def expect_death(
@@ -174,9 +175,8 @@ async def test_promotion_and_recruiting_in_one_view(cluster: Cluster) -> None:
     """The new primary and the new backup come in one view.
 
     pb-3 is idle when the primary dies. The very next view must have pb-2 as primary and pb-3 as backup. Two Pings of
-    pb-3 get lost just when the death is noticed. Catches: a view server that ignores idle servers while there is a
-    backup, or that soon forgets their Pings; a view server that adds the new backup one view too late. Until then, only
-    one server has the data.
+    pb-3 get lost just when the death is noticed. Catches: a view server that ignores or forgets idle servers while
+    there is a backup, or that adds the new backup one view too late.
     """
 
     async def scenario(players: Players) -> None:
@@ -200,8 +200,7 @@ async def test_restarted_primary_becomes_backup_at_once(cluster: Cluster) -> Non
 
     The primary sends Ping(0): it is alive but has lost its data. The very next view must have it as backup. In a second
     scenario, the primary restarts before the backup has pinged the current view number. The backup must become primary
-    as soon as it sends this number. Catches: a view server that keeps the restarted primary, or that leaves it out of
-    the view until its next Ping; a view server that forgets the restart if the backup cannot become primary at once.
+    as soon as it sends this number.
     """
 
     async def scenario(players: Players) -> None:
@@ -221,8 +220,12 @@ async def test_restarted_primary_becomes_backup_at_once(cluster: Cluster) -> Non
             "GetView().primary", view.primary, "pb-2", f"pb-1 has restarted, and pb-2 has sent Ping({before.viewnum})"
         )
 
-    await play_from_view_1(cluster, scenario)
-    await play_from_view_1(cluster, backup_is_late)
+    with catches(
+        wrong="a view server that keeps the restarted primary, or that leaves it out of the view until its next Ping."
+    ):
+        await play_from_view_1(cluster, scenario)
+    with catches(wrong="a view server that forgets the restart if the backup cannot become primary at once."):
+        await play_from_view_1(cluster, backup_is_late)
 
 
 @graded(part="A+", points=1, within=20.0, rules="A4", symptom="wrong")
@@ -254,8 +257,8 @@ async def test_restarted_lone_primary(cluster: Cluster) -> None:
     """Nobody takes the place of a lone primary that restarts.
 
     pb-1 is the only server in the view. It restarts, dies, and restarts again, while pb-2 is idle. pb-1 has lost its
-    data, and pb-2 never had any. Catches: a view server that removes pb-1 from the view, and then makes the next server
-    that pings primary; a view server that goes on to the next view although pb-1 has not acknowledged the current one.
+    data, and pb-2 never had any. Catches: a view server that removes pb-1 from the view, or that goes on although pb-1
+    has not acknowledged the current view.
     """
 
     async def scenario(players: Players) -> None:
@@ -554,7 +557,7 @@ async def test_random_lives(cluster: Cluster) -> None:
 
     Four servers start, restart and fall silent at random, but never in a way that loses the data. Then all of them
     recover. View numbers must start at 0 and go up by one. A view may change only after its primary has acknowledged
-    it. Each new primary must have been primary or backup before. Catches: views that break one of these rules; a view
+    it. Each new primary must have been primary or backup before. Looks for: views that break one of these rules; a view
     service that gets stuck forever.
     """
 

@@ -11,7 +11,7 @@ from labs.testing import Cluster, graded
 async def test_sweep_of_three_peers(cluster: Cluster) -> None:
     """Each step of an agreement of three peers may be stopped while the others go on.
 
-    px-2 got the last instance decided, and px-0 proposes in the next one. Catches: a message from an old ballot that
+    px-2 got the last instance decided, and px-0 proposes in the next one. Looks for: a message from an old ballot that
     changes what an acceptor remembers; a proposer that counts a reply which is out of date.
     """
     stage = await Agreement.start(cluster, 3, first=2)
@@ -23,7 +23,7 @@ async def test_sweep_of_three_peers(cluster: Cluster) -> None:
 async def test_sweep_of_a_get(cluster: Cluster) -> None:
     """Each step of a Get may be stopped while the other servers go on.
 
-    ck-1 reads at kv-0. Catches: a Get that is answered from a state that is older than the Get.
+    ck-1 reads at kv-0. Looks for: a Get that is answered from a state that is older than the Get.
     """
     stage = await Store.start(cluster)
     await stage.sweep(stage.read(CLERK), *stage.meanwhiles)

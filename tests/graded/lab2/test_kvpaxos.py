@@ -14,6 +14,7 @@ from labs.testing import (
     Clerk,
     Cluster,
     append_tokens,
+    catches,
     graded,
     live_memory,
     random_text,
@@ -22,11 +23,11 @@ from labs.testing import (
 SUITE = "kvpaxos"
 
 
-@graded(part="B", points=2, within=120.0, rules="B2 B7", unhurried=True)
+@graded(part="B", points=2, within=120.0, rules="B7 B2", unhurried=True)
 async def test_basic(cluster: Cluster) -> None:
     """Basic put/append/get.
 
-    Catches: mistakes that show even without any failure; a server that does not learn operations from the other
+    Looks for: mistakes that show even without any failure; a server that does not learn operations from the other
     servers.
     """
     service = await Service.start(cluster, 3)
@@ -61,12 +62,12 @@ async def concurrent_clients(cluster: Cluster, service: Service, know_all: bool)
         await service.dismiss(*clerks)
 
 
-@graded(part="B", points=1, within=300.0, rules="B2 B7", unhurried=True, long=True, symptom="wrong")
+@graded(part="B", points=1, within=300.0, rules="B7 B2", unhurried=True, long=True, symptom="wrong")
 async def test_concurrent_clients(cluster: Cluster) -> None:
     """Concurrent clients.
 
     Twenty times (four in the simulation), fifteen new clerks use the same key. Each of them knows only one server.
-    Catches: a server that answers a Get from its own data without an agreement; servers that execute operations in
+    Looks for: a server that answers a Get from its own data without an agreement; servers that execute operations in
     different orders.
     """
     service = await Service.start(cluster, 3)
@@ -79,8 +80,7 @@ async def test_frees_log_memory(cluster: Cluster) -> None:
 
     A clerk puts twenty values of a megabyte to ten keys in turn, and other clerks read each of them. Then each server
     gets a few small requests. A second later, the servers may have grown by 20 MB on average. (Processes other than
-    Python on Linux may keep freed memory. They get thirty more values first, and may grow by 40 MB.) Catches: a server
-    that never calls Done(), or calls it much too late; a second log; old values that are kept in the duplicate table.
+    Python on Linux may keep freed memory. They get thirty more values first, and may grow by 40 MB.)
     """
     service = await Service.start(cluster, 3)
     ck = await service.clerk("ck-1", 0, 1, 2)
@@ -100,14 +100,18 @@ async def test_frees_log_memory(cluster: Cluster) -> None:
         await service.check(clerk, "a", "aa")
     allowed = 10 * MEGABYTE + (10 * MEGABYTE if is_exact else slack(cluster))
     hint = "only ten values of a megabyte are needed. Are old ones in the Paxos log, a copy, or the duplicate table?"
-    await until_shrunk(cluster, before, allowed, 1.0, hint)
+    with catches(
+        hang="a server that never calls Done(), or calls it much too late; a second log; old values that are kept in "
+        "the duplicate table."
+    ):
+        await until_shrunk(cluster, before, allowed, 1.0, hint)
 
 
-@graded(part="B", points=1, within=120.0, rules="B2 B7", unhurried=True)
+@graded(part="B", points=1, within=120.0, rules="B7 B2", unhurried=True)
 async def test_no_partition(cluster: Cluster) -> None:
     """No partition.
 
-    A clerk reads a key at one of five servers. Other clerks have written it at other servers. Catches: a server that
+    A clerk reads a key at one of five servers. Other clerks have written it at other servers. Looks for: a server that
     does not learn operations from the other servers.
     """
     service = await Service.start(cluster, 5)
@@ -121,14 +125,14 @@ async def test_no_partition(cluster: Cluster) -> None:
 async def test_progress_in_majority(cluster: Cluster) -> None:
     """Progress in majority.
 
-    Three of five servers can reach each other. Catches: servers that wait for replies from all others, although they
-    are a majority.
+    Three of five servers can reach each other.
     """
     service = await Service.start(cluster, 5)
     at = await service.clerk_each()
     await service.put(at[2], "1", "13")
     service.part("234", "01")
-    await service.put(at[2], "1", "14")
+    with catches(hang="servers that wait for replies from all others, although they are a majority."):
+        await service.put(at[2], "1", "14")
     await service.check(at[4], "1", "14")
 
 
@@ -155,10 +159,10 @@ async def minority(
 async def test_no_progress_in_minority(cluster: Cluster) -> None:
     """No progress in minority.
 
-    Two of five servers can reach each other. Catches: servers that answer reads or writes without an agreement by a
-    majority.
+    Two of five servers can reach each other.
     """
-    _, _, put, get = await minority(cluster, "01")
+    with catches(wrong="servers that answer reads or writes without an agreement by a majority."):
+        _, _, put, get = await minority(cluster, "01")
     cluster.cancel(put, get)
 
 
@@ -168,12 +172,13 @@ async def test_completion_after_heal(cluster: Cluster) -> None:
 
     At first, kv-0 and kv-1 cannot reach any other server, and each has a waiting operation. Then kv-0 is connected to a
     majority, and later kv-1. The Put at kv-0 must then be answered within three seconds. The Get at kv-1 has ten,
-    and must not be answered before. Catches: a server that gives up, or that does not catch up.
+    and must not be answered before.
     """
     # The two start apart. Otherwise kv-1 could pass its Get on to kv-0, and get the answer through that open call.
     service, at, put, get = await minority(cluster, "0", "1")
     service.part("0234", "1")
-    await service.finish(put, 'Put("1", "15") by ck-at-0, whose server had joined a majority,', within=3.0)
+    with catches(hang="a server that gives up, or that does not catch up."):
+        await service.finish(put, 'Put("1", "15") by ck-at-0, whose server had joined a majority,', within=3.0)
     await service.unanswered(get, 'Get("1") by ck-at-1', "kv-1 reaches no other server", within=0.0)
     for number in (4, 0):
         await service.check(at[number], "1", "15", "that was put last")
@@ -186,7 +191,7 @@ async def test_completion_after_heal(cluster: Cluster) -> None:
 async def test_basic_unreliable(cluster: Cluster) -> None:
     """Basic put/get, unreliable.
 
-    Requests and replies get lost. Catches: a server that treats a lost message as a refusal; a clerk that does not
+    Requests and replies get lost. Looks for: a server that treats a lost message as a refusal; a clerk that does not
     retry.
     """
     service = await Service.start(cluster, 3)
@@ -205,7 +210,7 @@ async def test_sequences_unreliable(cluster: Cluster) -> None:
     """Sequence of puts, unreliable.
 
     Six times, each of five new clerks appends to its own key and reads it twice, while requests and replies get lost.
-    Catches: an Append that is executed again, by the same server or another one; a Get that returns an old value.
+    Also looks for: a Get that returns an old value.
     """
     service = await Service.start(cluster, 3)
     service.tap(UNRELIABLE)
@@ -218,10 +223,11 @@ async def test_sequences_unreliable(cluster: Cluster) -> None:
         for _ in range(2):
             await service.check(ck, key, value + "012", "no other client writes that key")
 
-    for turn in range(6):
-        clerks = [await service.clerk(f"ck-{client}-{turn}") for client in range(5)]
-        await cluster.gather(*(append_and_read(ck, str(client)) for client, ck in enumerate(clerks)))
-        await service.dismiss(*clerks)
+    with catches(twice="an Append that is executed again, by the same server or another one."):
+        for turn in range(6):
+            clerks = [await service.clerk(f"ck-{client}-{turn}") for client in range(5)]
+            await cluster.gather(*(append_and_read(ck, str(client)) for client, ck in enumerate(clerks)))
+            await service.dismiss(*clerks)
 
 
 @graded(part="B", points=1, within=300.0, rules="B7 B8", unhurried=True, long=True, symptom="wrong")
@@ -229,19 +235,19 @@ async def test_concurrent_clients_unreliable(cluster: Cluster) -> None:
     """Concurrent clients, unreliable.
 
     Twenty times (four in the simulation), fifteen new clerks that know all servers use the same key, while requests and
-    replies get lost. Catches: a server that answers a Get from its own data without an agreement; a late copy of an old
-    Put that is executed again.
+    replies get lost. Looks for: a server that answers a Get from its own data without an agreement; a late copy of an
+    old Put that is executed again.
     """
     service = await Service.start(cluster, 3)
     service.tap(UNRELIABLE)
     await concurrent_clients(cluster, service, know_all=True)
 
 
-@graded(part="B", points=1, within=300.0, rules="B2 B8", unhurried=True, symptom="wrong")
+@graded(part="B", points=1, within=300.0, rules="B8 B2", unhurried=True, symptom="wrong")
 async def test_concurrent_appends_unreliable(cluster: Cluster) -> None:
     """Concurrent Append to same key, unreliable.
 
-    Five clerks send five Appends each, while requests and replies get lost. Catches: Appends that are lost, executed
+    Five clerks send five Appends each, while requests and replies get lost. Looks for: Appends that are lost, executed
     twice, or executed in a different order by some servers.
     """
     service = await Service.start(cluster, 3)
@@ -252,7 +258,8 @@ async def test_concurrent_appends_unreliable(cluster: Cluster) -> None:
     appends = (append_tokens(ck, client, "k", 5) for client, ck in enumerate(clerks))
     await service.answer(cluster.gather(*appends), "one of the Appends of five clerks")
     value = await service.check_same([reader, *await service.clerk_each()], "k")
-    expect_tokens(reader, "k", value, [5] * 5)
+    with catches(twice="a retried Append that is executed again, by the same server or another one."):
+        expect_tokens(reader, "k", value, [5] * 5)
 
 
 @graded(part="B", points=1, within=300.0, rules="B2", unhurried=True, long=True, symptom="hang")
@@ -261,7 +268,7 @@ async def test_holes(cluster: Cluster) -> None:
 
     Ten clients keep kv-0 and kv-1 busy for three seconds. Then these two are cut off, so that some instances stay
     undecided. The other three servers must continue. After the partition, all five must answer again. The test does
-    this five times; the simulation twice, with 0.3 s of load. Catches: a server that waits for an instance in which
+    this five times; the simulation twice, with 0.3 s of load. Looks for: a server that waits for an instance in which
     nobody proposes any more.
     """
     rounds, seconds = (2, 0.3) if cluster.world == "sim" else (5, 3.0)
@@ -302,13 +309,13 @@ async def test_holes(cluster: Cluster) -> None:
         await service.dismiss(ck, *(clerk for clerks in clients for clerk in clerks))
 
 
-@graded(part="B", points=1, within=300.0, rules="B2 B8", unhurried=True, long=True)
+@graded(part="B", points=1, within=300.0, rules="B8 B2", unhurried=True, long=True)
 async def test_many_clients_changing_partitions(cluster: Cluster) -> None:
     """Many clients, changing partitions.
 
     One Put comes first. Then for twenty seconds (five in the simulation), each of ten clerks appends to its own key and
-    reads it, while messages get lost and the partition changes several times a second. Catches: mistakes that show only
-    rarely, such as Appends that are lost, or executed again by another server.
+    reads it, while messages get lost and the partition changes several times a second. Looks for: mistakes that show
+    only rarely, such as Appends that are lost, or executed again by another server.
     """
     service = await Service.start(cluster, 5)
     clerks = [await service.clerk(f"ck-{client}") for client in range(10)]

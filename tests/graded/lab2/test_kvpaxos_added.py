@@ -21,6 +21,7 @@ from labs.testing import (
     NotInTime,
     Storm,
     about,
+    catches,
     graded,
     growth,
     live_memory,
@@ -41,7 +42,7 @@ async def test_servers_die(cluster: Cluster) -> None:
     """Two of five servers die under load.
 
     Five clerks append to one key. Meanwhile kv-0, which has proposed first, is killed. Later a second server is killed.
-    Catches: an operation that was answered, but is lost when its server dies; a clerk or server that waits for a dead
+    Looks for: an operation that was answered, but is lost when its server dies; a clerk or server that waits for a dead
     server.
     """
     service = await Service.start(cluster, 5)
@@ -71,12 +72,11 @@ async def test_servers_die(cluster: Cluster) -> None:
     expect_tokens(readers[0], "k", await service.check_same(readers, "k"), counts)
 
 
-@graded(part="B+", points=1, within=60.0, rules="A8 B9", symptom="wrong")
+@graded(part="B+", points=1, within=60.0, rules="B9 A8", symptom="wrong")
 async def test_dead_majority(cluster: Cluster) -> None:
     """One of three servers alone answers nothing.
 
-    kv-0 dies. Then kv-1 hangs for five seconds, and dies, too. Catches: a server that accepts its own vote as a
-    majority when the others are dead; a server that takes a timeout for a vote.
+    kv-0 dies. Then kv-1 hangs for five seconds, and dies, too.
     """
     service = await Service.start(cluster, 3)
     ck = await service.clerk("ck-1", 2)
@@ -86,19 +86,22 @@ async def test_dead_majority(cluster: Cluster) -> None:
     await service.put(ck, "a", "2")
     cluster.pause("kv-1")
     put, get = cluster.spawn(ck.put("a", "3")), cluster.spawn(other.get("a"))
-    await service.unanswered(put, 'Put("a", "3") by ck-1', "kv-0 is dead and kv-1 hangs", within=A_LONG_WHILE)
-    await cluster.kill("kv-1")
-    await service.unanswered(put, 'Put("a", "3") by ck-1', "two of three servers are dead", within=2 * A_WHILE)
-    await service.unanswered(get, 'Get("a") by ck-2', "two of three servers are dead", within=0.0)
+    with catches(
+        wrong="a server that accepts its own vote as a majority when the others are dead; a server that takes a "
+        "timeout for a vote."
+    ):
+        await service.unanswered(put, 'Put("a", "3") by ck-1', "kv-0 is dead and kv-1 hangs", within=A_LONG_WHILE)
+        await cluster.kill("kv-1")
+        await service.unanswered(put, 'Put("a", "3") by ck-1', "two of three servers are dead", within=2 * A_WHILE)
+        await service.unanswered(get, 'Get("a") by ck-2', "two of three servers are dead", within=0.0)
     cluster.cancel(put, get)
 
 
-@graded(part="B+", points=1.5, within=60.0, rules="A8 B9", symptom="wrong")
+@graded(part="B+", points=1.5, within=60.0, rules="B9 A8", symptom="wrong")
 async def test_two_halves_answer_nothing(cluster: Cluster) -> None:
     """Half of the servers are no majority.
 
     Four servers are split into two halves, and each half gets an Append. Both must wait until the partition ends.
-    Catches: a majority that is rounded the wrong way, so that each half has its own data.
     """
     service = await Service.start(cluster, 4)
     clerks = [await service.clerk(f"ck-at-{number}", number) for number in (0, 2)]
@@ -106,46 +109,50 @@ async def test_two_halves_answer_nothing(cluster: Cluster) -> None:
     service.part("01", "23")
     appends = [cluster.spawn(ck.append("k", token(client, 0))) for client, ck in enumerate(clerks)]
     await cluster.sleep(A_WHILE)
-    for ck, append in zip(clerks, appends, strict=True):
-        await service.unanswered(append, f'Append("k", …) by {ck.name}', "two of four are no majority", within=0.0)
+    with catches(wrong="a majority that is rounded the wrong way, so that each half has its own data."):
+        for ck, append in zip(clerks, appends, strict=True):
+            await service.unanswered(append, f'Append("k", …) by {ck.name}', "two of four are no majority", within=0.0)
     service.part("0123")
     for ck, append in zip(clerks, appends, strict=True):
         await service.finish(append, f'Append("k", …) by {ck.name}, after the partition had ended,')
     expect_tokens(clerks[0], "k", await service.check_same(clerks, "k"), [1, 1])
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="A8 A13 B11", symptom="hang")
+@graded(part="B+", points=0.5, within=60.0, rules="B11 A13 A8", symptom="hang")
 async def test_clerk_asks_others(cluster: Cluster) -> None:
     """When a server does not answer, the clerk asks another one.
 
-    One of five servers is dead and one hangs (SIGSTOP), and the clerk asks these two first. Catches: a clerk that keeps
-    asking the same server, or waits forever for a reply; a server that waits for the hanging server.
+    One of five servers is dead and one hangs (SIGSTOP), and the clerk asks these two first.
     """
     service = await Service.start(cluster, 5)
     dead, hanging, *others = order = cluster.random.sample(range(5), 5)
     ck = await service.clerk("ck-1", *order)
     await service.put(ck, "a", "1")
     await cluster.kill(service.servers[dead])
-    await service.put(ck, "a", "2")
-    cluster.pause(service.servers[hanging])
-    new = await service.clerk("ck-2", *order)
-    await cluster.gather(*(service.append(clerk, "a", "2") for clerk in (new, ck)))
-    for clerk in (new, ck):
-        await service.check(
-            clerk, "a", "222", f"{', '.join(f'kv-{number}' for number in sorted(others))} are a majority"
-        )
+    with catches(
+        hang="a clerk that keeps asking the same server, or waits forever for a reply; a server that waits for the "
+        "hanging server."
+    ):
+        await service.put(ck, "a", "2")
+        cluster.pause(service.servers[hanging])
+        new = await service.clerk("ck-2", *order)
+        await cluster.gather(*(service.append(clerk, "a", "2") for clerk in (new, ck)))
+        for clerk in (new, ck):
+            await service.check(
+                clerk, "a", "222", f"{', '.join(f'kv-{number}' for number in sorted(others))} are a majority"
+            )
     cluster.resume(service.servers[hanging])
     for number in (*others, hanging):
         await service.check(await service.clerk(f"ck-at-{number}", number), "a", "222", "both clerks have read that")
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="A8 A13 B10")
+@graded(part="B+", points=0.5, within=90.0, rules="B10 A8 A13")
 async def test_any_server_may_hang(cluster: Cluster) -> None:
     """Whichever server hangs, each of the others answers.
 
     Each of three servers in turn is paused (SIGSTOP) for a while. Clerks that know only one server ask the other two.
-    The server that is paused next is always asked first, so that it is likely to be the leader. Catches: data that only
-    one server has; a server that passes all requests to a leader, and does not notice that the leader hangs.
+    The server that is paused next is always asked first, so that it is likely to be the leader. Looks for: data that
+    only one server has; a server that passes all requests to a leader, and does not notice that the leader hangs.
     """
     service = await Service.start(cluster, 3)
     at = await service.clerk_each()
@@ -168,9 +175,7 @@ async def test_server_that_was_cut_off(cluster: Cluster) -> None:
     """A server that was cut off returns no old values.
 
     At first, kv-0 answers all requests. Then it is cut off while it executes a Get, and a=2 is written at the other
-    servers. After that, kv-0 gets another Get, which must wait until kv-0 is connected again. Catches: a server that
-    answers Gets from its own data because it has been the only proposer for a long time; a Get that is answered with
-    the result of an earlier one.
+    servers. After that, kv-0 gets another Get, which must wait until kv-0 is connected again.
     """
     service = await Service.start(cluster, 3)
     old, new = await service.clerk("ck-old", 0), await service.clerk("ck-new", 1, 2)
@@ -184,12 +189,16 @@ async def test_server_that_was_cut_off(cluster: Cluster) -> None:
     service.part("0", "12")
     await service.put(new, "a", "2")
     get = cluster.spawn(old.get("a"))
-    await service.unanswered(get, 'Get("a") by ck-old', "kv-0 reaches no other server", within=1.5 * A_WHILE)
+    with catches(
+        wrong="a server that answers Gets from its own data because it has been the only proposer for a long time."
+    ):
+        await service.unanswered(get, 'Get("a") by ck-old', "kv-0 reaches no other server", within=1.5 * A_WHILE)
     for name in ("kv-1", "kv-2"):
         cluster.untap(name)
     service.part("012")
     value = await service.finish(get, 'Get("a") by ck-old, whose server is no longer cut off,')
-    expect_value(old, "a", value, "2", "the Get started after Put 2 was answered")
+    with catches(lost="a Get that is answered from the server's own data, or with the result of an earlier Get."):
+        expect_value(old, "a", value, "2", "the Get started after Put 2 was answered")
     await service.finish(first, 'Get("a") by ck-earlier')
 
 
@@ -199,7 +208,7 @@ async def test_server_that_slept(cluster: Cluster) -> None:
 
     At first, kv-0 answers all requests. Then it is paused (SIGSTOP) for three seconds, and a=2 is written at the other
     servers. So is a new key. When kv-0 resumes, a Get of each is waiting for it, and the other servers cannot call it
-    yet. Catches: a server that answers from its own data because it does not notice the pause.
+    yet.
     """
     service = await Service.start(cluster, 3)
     old, new = await service.clerk("ck-old", 0), await service.clerk("ck-new", 1, 2)
@@ -222,7 +231,8 @@ async def test_server_that_slept(cluster: Cluster) -> None:
     for name in ("kv-1", "kv-2"):
         cluster.join(name, "kv-0")
     value = await service.finish(get, 'Get("a") by ck-old, whose server had resumed,')
-    expect_value(old, "a", value, "2", "the Get started after Put 2 was answered")
+    with catches(lost="a server that answers from its own data because it does not notice the pause."):
+        expect_value(old, "a", value, "2", "the Get started after Put 2 was answered")
 
 
 @graded(part="B+", points=1, within=60.0, rules="B6", symptom="wrong")
@@ -230,8 +240,8 @@ async def test_server_that_lost_its_memory(cluster: Cluster) -> None:
     """A server that lost its memory does not count towards a majority.
 
     kv-0 and kv-2 write a=2 while kv-1 is cut off. Then kv-2 restarts without memory, and kv-0 is cut off. Neither kv-1
-    nor kv-2 knows about a=2. In the end, a new clerk asks kv-2 first. Catches: a server that votes again in an instance
-    where it may have voted before its restart; a clerk that stays with a restarted server that refuses.
+    nor kv-2 knows about a=2. In the end, a new clerk asks kv-2 first. Also looks for: a clerk that stays with a
+    restarted server that refuses.
     """
     service = await Service.start(cluster, 3)
     at = await service.clerk_each()
@@ -242,13 +252,14 @@ async def test_server_that_lost_its_memory(cluster: Cluster) -> None:
     service.part("12", "0")
     await cluster.restart("kv-2")
     get = cluster.spawn(at[1].get("a"))
-    if await cluster.finishes(get, 2 * A_WHILE):
-        expect_value(
-            at[1], "a", get.result(), "2", "Put 2 was answered while kv-1 was cut off, and then kv-2 restarted"
-        )
-    service.part("012")
-    value = await service.finish(get, 'Get("a") by ck-at-1, after the partition had ended,')
-    expect_value(at[1], "a", value, "2", "the Get started after Put 2 was answered")
+    with catches(lost="a server that votes again in an instance where it may have voted before its restart."):
+        if await cluster.finishes(get, 2 * A_WHILE):
+            expect_value(
+                at[1], "a", get.result(), "2", "Put 2 was answered while kv-1 was cut off, and then kv-2 restarted"
+            )
+        service.part("012")
+        value = await service.finish(get, 'Get("a") by ck-at-1, after the partition had ended,')
+        expect_value(at[1], "a", value, "2", "the Get started after Put 2 was answered")
     has_timeouts = cluster.parameters.get("timeouts", True)
     await service.put(await service.clerk("ck-1", 2, 1, 0) if has_timeouts else at[1], "a", "3")
     await service.check(at[0], "a", "3")
@@ -259,8 +270,7 @@ async def test_server_that_restarted_with_much_to_learn(cluster: Cluster) -> Non
     """If a restarted server answers, the answer is right.
 
     One of five servers, kv-4, restarts. Meanwhile eight values change, each of half a megabyte. Then a clerk sends kv-4
-    an Append that was already executed, and another clerk reads all values there. Catches: a server that mixes older
-    and newer data; a server that gets the data from others but not the duplicate table.
+    an Append that was already executed, and another clerk reads all values there.
     """
     service = await Service.start(cluster, 5)
     ck, other = await service.clerk("ck-1", 0, 4), await service.clerk("ck-2", 0, 1)
@@ -292,30 +302,36 @@ async def test_server_that_restarted_with_much_to_learn(cluster: Cluster) -> Non
     service.corner(ck, 4)
     await cluster.finishes(append, 3 * A_WHILE)
     reader = await service.clerk("ck-at-4", 4)
-    for key, value in {"k": "D", **values}.items():
-        get = cluster.spawn(reader.get(key))
-        if not await cluster.finishes(get, 3 * A_WHILE):
-            cluster.cancel(get)
-            break  # a restarted server does not have to answer
-        expect_value(reader, key, get.result(), value, "kv-4 has restarted, and must answer correctly or not at all")
+    with catches(
+        lost="a server that mixes older and newer data.",
+        twice="a server that gets the data from others but not the duplicate table.",
+    ):
+        for key, value in {"k": "D", **values}.items():
+            get = cluster.spawn(reader.get(key))
+            if not await cluster.finishes(get, 3 * A_WHILE):
+                cluster.cancel(get)
+                break  # a restarted server does not have to answer
+            expect_value(
+                reader, key, get.result(), value, "kv-4 has restarted, and must answer correctly or not at all"
+            )
     cluster.cancel(append)
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B2 B10", symptom="hang")
+@graded(part="B+", points=0.5, within=60.0, rules="B10 B2", symptom="hang")
 async def test_deaf_server(cluster: Cluster) -> None:
     """A server that the others cannot call still serves its clerks.
 
-    kv-0 can call the others, but they cannot call it. Catches: a server that waits for messages about decisions,
-    instead of asking for them.
+    kv-0 can call the others, but they cannot call it.
     """
     service = await Service.start(cluster, 3)
     at = await service.clerk_each()
     for name in ("kv-1", "kv-2"):
         cluster.cut(name, "kv-0")
-    for number in range(5):
-        await service.append(at[1], "k", str(number))
-        await service.check(at[0], "k", "a".join(map(str, range(number + 1))), "kv-0 can ask the others")
-        await service.append(at[0], "k", "a")
+    with catches(hang="a server that waits for messages about decisions, instead of asking for them."):
+        for number in range(5):
+            await service.append(at[1], "k", str(number))
+            await service.check(at[0], "k", "a".join(map(str, range(number + 1))), "kv-0 can ask the others")
+            await service.append(at[0], "k", "a")
     await service.check(at[2], "k", "0a1a2a3a4a")
     await service.read_at_each_server("k")
 
@@ -323,14 +339,14 @@ async def test_deaf_server(cluster: Cluster) -> None:
 # --- catching up -----------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="A15 B9 B11", long=True)
+@graded(part="B+", points=0.5, within=60.0, rules="B9 A15 B11", long=True)
 async def test_heal_is_noticed(cluster: Cluster) -> None:
     """When a partition ends, waiting operations are answered within three seconds.
 
     Each of five servers is cut off from all others and gets an operation. After twelve seconds the partition ends.
     During these twelve seconds, three other clerks reach no server at all. Two other services, kx and ky, are split for
-    twelve and eight seconds, and get only one operation each. Catches: a server or clerk that retries without a pause,
-    or with pauses that keep growing.
+    twelve and eight seconds, and get only one operation each. Looks for: a server or clerk that retries without a
+    pause, or with pauses that keep growing.
     """
     most = 400
     service = await Service.start(cluster, 5)
@@ -373,11 +389,12 @@ async def test_heal_is_noticed(cluster: Cluster) -> None:
     def what() -> str:
         return f"ten Appends to be answered after all links were repaired (still waiting: {', '.join(waiting())})"
 
-    try:
-        await cluster.until(lambda: not waiting(), 3.3, what)  # the rule says three seconds
-    except NotInTime:
-        with about(servers=waiting()):
-            raise
+    with catches(hang="a server or clerk that gives up, or whose pauses keep growing."):
+        try:
+            await cluster.until(lambda: not waiting(), 3.3, what)  # the rule says three seconds
+        except NotInTime:
+            with about(servers=waiting()):
+                raise
     await service.check(at[0], "a", "1111122222")
     await service.read_at_each_server("a", "b")
 
@@ -386,8 +403,7 @@ async def test_heal_is_noticed(cluster: Cluster) -> None:
 async def test_many_wait_at_one_server(cluster: Cluster) -> None:
     """Many clients wait at a server that is cut off, and all are answered when it is back.
 
-    kv-2 is cut off and misses forty operations, while ten clerks wait for its answers. Catches: a server that loses
-    waiting requests while it catches up, or that catches up too slowly.
+    kv-2 is cut off and misses forty operations, while ten clerks wait for its answers.
     """
     service = await Service.start(cluster, 3)
     ck = await service.clerk("ck-1", 0, 1)
@@ -397,20 +413,20 @@ async def test_many_wait_at_one_server(cluster: Cluster) -> None:
     for number in range(40):
         await service.append(ck, "k", token(10, number))
     service.part("012")
-    for client, append in enumerate(appends):
-        await service.finish(append, f'Append("k", …) by ck-at-2-{client}, after the partition had ended,')
+    with catches(hang="a server that loses waiting requests while it catches up, or that catches up too slowly."):
+        for client, append in enumerate(appends):
+            await service.finish(append, f'Append("k", …) by ck-at-2-{client}, after the partition had ended,')
     expect_tokens(ck, "k", await service.get(ck, "k"), [1] * 10 + [40])
     await service.read_at_each_server("k")
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="A14 B4 B5", symptom="hang")
+@graded(part="B+", points=0.5, within=120.0, rules="B4 B5 A14", symptom="hang")
 async def test_lagging_server_catches_up(cluster: Cluster) -> None:
     """A server that was cut off catches up without any requests.
 
     kv-2 is cut off and misses ten or more Puts of a megabyte, which the other two servers must keep for it. Then it is
     connected again, and no clerk sends it a request. kv-2 must still catch up soon, so that the others can forget the
     Puts. In real processes, that counts only for Python on Linux. In the end, a clerk reads the last value at kv-2.
-    Catches: a server that catches up only when it gets a request; servers that never forget.
     """
     service = await Service.start(cluster, 3)
     ck = await service.clerk("ck-1", 0, 1)
@@ -434,21 +450,22 @@ async def test_lagging_server_catches_up(cluster: Cluster) -> None:
         for number in 2 * numbers:
             await service.put(at[number], "b", "")
 
-    if not await catches_up(cluster, "kv-2", ["kv-0", "kv-1"], is_freed, lambda: put_at(0, 1)):
-        grown = growth(before, cluster.memory("kv-0"))
-        await put_at(0, 1, 2)  # to see which of the rules is broken
-        await cluster.sleep(A_WHILE)
-        cause = (
-            "It freed them only after kv-2 had got requests. Does kv-2 catch up by itself (rule B4), and do its "
-            "replies carry its Done value (rule A14)?"
-            if await is_freed()
-            else "Requests to all servers did not free them either. Are old Puts ever forgotten (rule B5)?"
-        )
-        with about(servers=["kv-0", "kv-2"]):
-            raise NotInTime(
-                f"long after kv-2 was connected again, kv-0 used {grown:,} bytes more than before the partition, "
-                f"expected {allowed:,} more at most. {cause}"
+    with catches(hang="a server that catches up only when it gets a request; servers that never forget."):
+        if not await catches_up(cluster, "kv-2", ["kv-0", "kv-1"], is_freed, lambda: put_at(0, 1)):
+            grown = growth(before, cluster.memory("kv-0"))
+            await put_at(0, 1, 2)  # to see which of the rules is broken
+            await cluster.sleep(A_WHILE)
+            cause = (
+                "It freed them only after kv-2 had got requests. Does kv-2 catch up by itself (rule B4), and do its "
+                "replies carry its Done value (rule A14)?"
+                if await is_freed()
+                else "Requests to all servers did not free them either. Are old Puts ever forgotten (rule B5)?"
             )
+            with about(servers=["kv-0", "kv-2"]):
+                raise NotInTime(
+                    f"long after kv-2 was connected again, kv-0 used {grown:,} bytes more than before the partition, "
+                    f"expected {allowed:,} more at most. {cause}"
+                )
     await service.check(await service.clerk("ck-2", 2), "a", last, "that was put last")
 
 
@@ -459,8 +476,7 @@ async def test_memory_grows_with_clients_only(cluster: Cluster) -> None:
     Four clerks send four hundred Puts to four keys, and as many Gets. To recognise a retry, a server needs only the
     last request number of each client. Only the simulation can measure a leak of a few bytes for each request, so such
     a leak costs no points, and real processes get a tenth of these requests. Then a clerk appends to a value of a
-    megabyte and reads it: forty times, or eight in the simulation. Catches: a server that stores all requests or
-    replies forever; forgotten instances that are not completely deleted.
+    megabyte and reads it: forty times, or eight in the simulation.
     """
     service = await Service.start(cluster, 3)
     clerks = [await service.clerk(f"ck-{client}", client % 3) for client in range(4)]
@@ -483,13 +499,17 @@ async def test_memory_grows_with_clients_only(cluster: Cluster) -> None:
     before = await live_memory(cluster, service.servers)
     await work(count)
     allowed = small_slack(cluster) if cluster.world == "sim" else slack(cluster)
-    await until_freed(
-        cluster,
-        before,
-        allowed,
-        f"the last {4 * count} Puts and Gets by 4 clients",
-        "there are no new clients or keys",
-    )
+    with catches(
+        wrong="a server that stores all requests or replies forever; forgotten instances that are not completely "
+        "deleted."
+    ):
+        await until_freed(
+            cluster,
+            before,
+            allowed,
+            f"the last {4 * count} Puts and Gets by 4 clients",
+            "there are no new clients or keys",
+        )
     await service.check(clerks[0], clerks[1].name, f"{count - 1:5}", f"{clerks[1].name} put that last")
 
     reads = 8 if cluster.world == "sim" else 40
@@ -521,10 +541,7 @@ async def test_late_retry_at_another_server(cluster: Cluster) -> None:
     """A retry that comes seconds later, to another server, is still a duplicate.
 
     kv-0 executes a Get, an Append and a Put while kv-2 is cut off, but its replies are lost. Four seconds and many
-    operations later, the clerks send the Put again to kv-2, and the others to kv-1. Catches: a server that forgets too
-    early which requests it has executed; a server that does not recognise requests that clerks first sent to another
-    server, or that it has missed; a server that recognises repeated Appends, but not repeated Puts; a repeated Get that
-    is answered without its value.
+    operations later, the clerks send the Put again to kv-2, and the others to kv-1.
     """
     service = await Service.start(cluster, 3)
     appender, putter = await service.clerk("ck-1", 0, 1), await service.clerk("ck-2", 0, 2)
@@ -561,9 +578,15 @@ async def test_late_retry_at_another_server(cluster: Cluster) -> None:
         service.corner(ck, number)
         await service.finish(operation, f"the request that {ck.name} first sent to kv-0, and now to kv-{number},")
     value = await service.finish(get, "the request that ck-reader first sent to kv-0, and now to kv-1,")
-    expect_value(reader, "g", value, "constant", "a repeated Get must return the value, too")
-    await service.check(others[0], "k", "D" + 24 * "e", "ck-1 appended D once, and ck-3 had read it before every e")
-    await service.check(others[0], "p", "new", 'ck-2 put "" once, and ck-3 had read it before "new" was put')
+    with catches(lost="a repeated Get that is answered without its value."):
+        expect_value(reader, "g", value, "constant", "a repeated Get must return the value, too")
+    with catches(
+        twice="a server that forgets executed requests too early, or knows only those that it got from the clerk "
+        "itself."
+    ):
+        await service.check(others[0], "k", "D" + 24 * "e", "ck-1 appended D once, and ck-3 had read it before every e")
+    with catches(lost="a server that recognises repeated Appends, but not repeated Puts."):
+        await service.check(others[0], "p", "new", 'ck-2 put "" once, and ck-3 had read it before "new" was put')
     await service.read_at_each_server("k", "p")
 
 
@@ -574,35 +597,38 @@ async def test_two_servers_propose_one_operation(cluster: Cluster) -> None:
     kv-0 is cut off. A clerk sends it an Append, gets no answer, and then asks kv-1, which answers. This happens three
     times. Then kv-0 is connected again and gets the fourth Append, while it still has to propose the first three. The
     test does all of this twice. At last, kv-0 gets late copies of a Get, an Append and a Put, after their clerk has
-    written and read again. Catches: a server that looks for duplicates when a request arrives, but not when it is
-    executed; a server that compares a request only with the previous one, or returns the reply to an earlier request; a
-    Get that lowers or deletes its client's number in the duplicate table; a Put that changes nothing and is not
-    recorded.
+    written and read again. Also looks for: a Get that lowers or deletes its client's number in the duplicate table; a
+    Put that changes nothing and is not recorded.
     """
     service = await Service.start(cluster, 3)
     ck, other = await service.clerk("ck-1", 0, 1), await service.clerk("ck-2", 0)
     # In a course without rule A13, a clerk asks another server only when its call has failed.
     has_timeouts = cluster.parameters.get("timeouts", True)
     to_fail = [] if has_timeouts else cluster.trap(ck.name, "kv-0", count=math.inf, holds=False).caught
-    for number in range(8):
-        if number % 4 == 0:
-            service.part("0", "12")
-        service.corner(ck, 0)
-        append = cluster.spawn(ck.append("k", token(0, number)))
-        await cluster.sleep(cluster.random.uniform(0.1, 0.5))
-        if number % 4 < 3:
-            service.corner(ck, 1)
-            for request in to_fail:
-                request.hang_up()
-        else:
-            service.part("012")
-        await service.finish(append, 'Append("k", …) by ck-1, which could reach a server in a majority,')
-        if number % 4 == 3:
-            await service.get(other, "k")
-            await cluster.sleep(A_WHILE / 2)
-            expect_tokens(other, "k", await service.get(other, "k"), [number + 1])
+    with catches(
+        twice="a server that looks for duplicates only when a request arrives, or compares it only with the previous "
+        "one."
+    ):
+        for number in range(8):
+            if number % 4 == 0:
+                service.part("0", "12")
+            service.corner(ck, 0)
+            append = cluster.spawn(ck.append("k", token(0, number)))
+            await cluster.sleep(cluster.random.uniform(0.1, 0.5))
+            if number % 4 < 3:
+                service.corner(ck, 1)
+                for request in to_fail:
+                    request.hang_up()
+            else:
+                service.part("012")
+            await service.finish(append, 'Append("k", …) by ck-1, which could reach a server in a majority,')
+            if number % 4 == 3:
+                await service.get(other, "k")
+                await cluster.sleep(A_WHILE / 2)
+                expect_tokens(other, "k", await service.get(other, "k"), [number + 1])
     await service.read_at_each_server("k")
-    await propose_late_copies(service)
+    with catches(lost="a late copy of an earlier request that is executed again."):
+        await propose_late_copies(service)
 
 
 async def propose_late_copies(service: Service) -> None:
@@ -636,13 +662,9 @@ async def propose_late_copies(service: Service) -> None:
     await service.check_late_copies(at[2], at[1], ["kv-2"], "c")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B3 B8")
+@graded(part="B+", points=1, within=60.0, rules="B8 B3")
 async def test_equal_appends(cluster: Cluster) -> None:
-    """Identical Appends are all executed, also those of a clerk that restarted.
-
-    Catches: a server that recognises repeated requests by their text; a restarted clerk that keeps its name and numbers
-    its requests from 1 again. Then its new requests look like repeated ones.
-    """
+    """Identical Appends are all executed, also those of a clerk that restarted."""
     service = await Service.start(cluster, 3)
     clerks = [await service.clerk(f"ck-{number}") for number in range(4)]
 
@@ -656,8 +678,12 @@ async def test_equal_appends(cluster: Cluster) -> None:
         await cluster.restart(clerks[0].name)
         await service.append(clerks[0], "k", "z")
     at = await service.clerk_each()
-    for ck in at:
-        await service.check(ck, "k", 14 * "z", "fourteen Appends were answered")
+    with catches(
+        lost="a server that recognises repeated requests by their text; a restarted clerk that numbers its requests "
+        "from 1 again."
+    ):
+        for ck in at:
+            await service.check(ck, "k", 14 * "z", "fourteen Appends were answered")
 
 
 @graded(part="B+", points=0.5, within=60.0, rules="B12")
@@ -665,8 +691,7 @@ async def test_any_text(cluster: Cluster) -> None:
     """Keys and values may be any text of any length.
 
     Clerks write the empty string, line ends, letters of several scripts, and a megabyte at two servers, and read them
-    at all three. Catches: messages that are built by joining strings, so that special characters break them; different
-    keys that are treated as the same.
+    at all three.
     """
     service = await Service.start(cluster, 3)
     at = await service.clerk_each()
@@ -687,9 +712,13 @@ async def test_any_text(cluster: Cluster) -> None:
     for key, value in values.items():
         await service.put(at[0], key, value)
         await service.append(at[1], key, " and more")
-    for key, value in values.items():
-        for ck in reversed(at):
-            await service.check(ck, key, value + " and more")
+    with catches(
+        wrong="messages that are built by joining strings, so that special characters break them; different keys that"
+        " are treated as the same."
+    ):
+        for key, value in values.items():
+            for ck in reversed(at):
+                await service.check(ck, key, value + " and more")
     await service.check(at[2], "never written", "", "a key that was never written holds the empty string")
 
 
@@ -700,7 +729,7 @@ async def test_any_text(cluster: Cluster) -> None:
 async def test_shared_keys_evil(cluster: Cluster) -> None:
     """Clients that share keys; lost, doubled and reordered messages.
 
-    Five clerks read and write three keys at three servers. Catches: answers that are not linearizable, for example
+    Five clerks read and write three keys at three servers. Looks for: answers that are not linearizable, for example
     because a server returns old values or executes an old request again.
     """
     service = await Service.start(cluster, 3)
@@ -721,7 +750,7 @@ async def test_servers_in_a_storm(cluster: Cluster) -> None:
     """The service stays linearizable, whatever happens to five servers of which two die.
 
     Clerks that share keys continue while links, messages and servers fail in many ways. Then all surviving servers
-    recover, and every request must be answered. Catches: mistakes that no other test looks for.
+    recover, and every request must be answered. Looks for: mistakes that no other test looks for.
     """
     service = await Service.start(cluster, 5)
     storm = Storm(cluster, service.servers, deaths=2)
@@ -742,7 +771,7 @@ async def test_attack_on_servers(cluster: Cluster) -> None:
 
     Servers die, restart and are paused, and links fail. Several of these failures happen at the same time. No answer
     may contradict an earlier one. Then all failures end. If a majority never died, every request must be answered.
-    Catches: mistakes that need two failures at the same time; a late or duplicated message that is mistaken for a new
+    Looks for: mistakes that need two failures at the same time; a late or duplicated message that is mistaken for a new
     one.
     """
     random = cluster.random

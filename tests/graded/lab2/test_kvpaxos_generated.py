@@ -42,7 +42,7 @@ class ServersPlayer(ReplicaPlayer, StorePlayer):
 async def test_generated(cluster: Cluster) -> None:
     """Generated scenarios for the key/value servers.
 
-    Faults of links last while clerks retry at other servers, and while servers die and restart. Catches: mistakes that
-    need several events in a certain order.
+    Faults of links last while clerks retry at other servers, and while servers die and restart. Looks for: mistakes
+    that need several events in a certain order.
     """
     await ServersPlayer(cluster).play()

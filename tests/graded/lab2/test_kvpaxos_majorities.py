@@ -2,7 +2,7 @@
 
 from kvpaxos_helpers import Service
 
-from labs.testing import Cluster, graded
+from labs.testing import Cluster, catches, graded
 
 SUITE = "kvpaxos"
 
@@ -12,7 +12,7 @@ async def test_data_survives(cluster: Cluster) -> None:
     """The data survives the loss of any one server.
 
     Each of three servers in turn answers a Put, and is cut off a moment later. Another server must answer a new Put,
-    and then return the first value. Catches: data that only one server has; one server that executes the requests for
+    and then return the first value. Looks for: data that only one server has; one server that executes the requests for
     all.
     """
     service = await Service.start(cluster, 3)
@@ -32,12 +32,12 @@ async def test_cut_off_after_answering(cluster: Cluster) -> None:
     """A write is answered only when a majority has it.
 
     A server is cut off as soon as it has answered an Append, and its messages that are under way get lost. The others
-    must know this Append. The server may answer the next one only when it is back. Catches: a server that answers
-    first, and runs the agreement afterwards.
+    must know this Append. The server may answer the next one only when it is back.
     """
     service = await Service.start(cluster, 3)
     scenarios = await service.scenarios()
-    await scenarios.leader_is_cut_off()
+    with catches(lost="a server that answers first, and runs the agreement afterwards."):
+        await scenarios.leader_is_cut_off()
     await service.read_at_each_server("any")
 
 
@@ -45,7 +45,7 @@ async def test_cut_off_after_answering(cluster: Cluster) -> None:
 async def test_late_write(cluster: Cluster) -> None:
     """A delayed write comes after the writes that were already read.
 
-    The last messages for one Append are held back until another Append was answered and read. Catches: servers that
+    The last messages for one Append are held back until another Append was answered and read. Looks for: servers that
     order writes by time stamps or version numbers instead of a log; a write that is lost because another one took its
     instance.
     """

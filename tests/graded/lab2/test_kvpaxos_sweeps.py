@@ -35,6 +35,16 @@ class Store(Replicas):
             "the_caller_is_cut_off_for_ten_seconds": "B8 B9 B11",
         }
     )
+    episode_symptoms = MappingProxyType(
+        {
+            **dict.fromkeys(episode_rules, "wrong"),
+            "the_clerk_restarts": "lost",
+            "a_rival_answers_and_its_voter_restarts": "lost",
+            "ten_seconds_pass": "",
+            "the_caller_is_cut_off_for_ten_seconds": "",
+            "the_slow_server_restarts": "",
+        }
+    )
 
     @classmethod
     @fixture
@@ -71,11 +81,11 @@ class StoreWithNewKey(Store):
             await self.cluster.finishes(self.cluster.spawn(reader.get("new")), MOMENT)
 
 
-@graded(part="B+", points=1, within=60.0, rules="B1 B8", episodes=30)
+@graded(part="B+", points=1, within=60.0, rules="B8 B1", episodes=30)
 async def test_sweep_of_an_append(cluster: Cluster) -> None:
     """Each step of an Append may be stopped while the other servers go on.
 
-    ck-1 appends at kv-0. Catches: a server that answers with the result of another operation; an old request that is
+    ck-1 appends at kv-0. Looks for: a server that answers with the result of another operation; an old request that is
     executed after a newer one of its clerk; votes that count although they are out of date.
     """
     stage = await Store.start(cluster)
@@ -87,19 +97,19 @@ async def test_sweep_of_an_append(cluster: Cluster) -> None:
 async def test_sweep_of_a_get(cluster: Cluster) -> None:
     """Each step of a Get may be stopped while the other servers go on.
 
-    ck-1 reads at kv-0. Meanwhile, a server may also restart. Catches: a Get that is answered from a state that is older
-    than the Get; a server that votes although it has lost its memory, or that the others go on waiting for.
+    ck-1 reads at kv-0. Meanwhile, a server may also restart. Looks for: a Get that is answered from a state that is
+    older than the Get; a server that votes although it has lost its memory, or that the others go on waiting for.
     """
     stage = await StoreWithNewKey.start(cluster)
     await stage.sweep(stage.read(CLERK), *stage.meanwhiles, *stage.restarts)
     await stage.check()
 
 
-@graded(part="B+", points=1, within=60.0, rules="B2 B8", episodes=30)
+@graded(part="B+", points=1, within=60.0, rules="B8 B2", episodes=30)
 async def test_sweep_of_catching_up(cluster: Cluster) -> None:
     """Each step of a Put at a server that is behind may be stopped while the other servers go on.
 
-    kv-0 was cut off while kv-1 answered two Appends. It is connected again, and ck-1 puts a value there. Catches: a
+    kv-0 was cut off while kv-1 answered two Appends. It is connected again, and ck-1 puts a value there. Looks for: a
     server that skips or repeats an operation while it catches up, or while it passes a request on to another server.
     """
     stage = await Store.start(cluster, last=1)
@@ -120,7 +130,7 @@ async def test_sweep_of_catching_up(cluster: Cluster) -> None:
 async def test_sweep_with_a_long_wait(cluster: Cluster) -> None:
     """Each step of an Append may be stopped for ten seconds.
 
-    ck-1 appends at kv-0. Catches: a clerk or server that gives up after some tries, or that begins again with a new
+    ck-1 appends at kv-0. Looks for: a clerk or server that gives up after some tries, or that begins again with a new
     request number; a table of executed requests whose entries expire.
     """
     stage = await Store.start(cluster)

@@ -15,7 +15,7 @@ from paxos_helpers import (
 )
 
 from common.protocol import Decided, Forgotten
-from labs.testing import UNRELIABLE, Cluster, about, graded, live_memory, random_text
+from labs.testing import UNRELIABLE, Cluster, about, catches, graded, live_memory, random_text
 
 SUITE = "paxos"
 
@@ -24,8 +24,8 @@ SUITE = "paxos"
 async def test_single_proposer(cluster: Cluster) -> None:
     """Single proposer.
 
-    One of three peers proposes. Catches: mistakes that show even without any failure; a proposer that does not tell the
-    other peers about the decision.
+    One of three peers proposes. Looks for: mistakes that show even without any failure; a proposer that does not tell
+    the other peers about the decision.
     """
     peers = await Peers.start(cluster, 3)
     await peers.propose(0, 0, "hello")
@@ -36,31 +36,32 @@ async def test_single_proposer(cluster: Cluster) -> None:
 async def test_many_proposers_same_value(cluster: Cluster) -> None:
     """Many proposers, same value.
 
-    All three peers propose 77. Catches: proposers that block each other.
+    All three peers propose 77.
     """
     peers = await Peers.start(cluster, 3)
     await peers.propose_everywhere(1, "77")
-    await peers.until_decided(1)
+    with catches(hang="proposers that block each other."):
+        await peers.until_decided(1)
 
 
 @graded(part="A", points=1, within=120.0, rules="A1 A3", unhurried=True, symptom="wrong")
 async def test_many_proposers_different_values(cluster: Cluster) -> None:
     """Many proposers, different values.
 
-    All three peers propose different values. Catches: a proposer that announces its own value although another value
-    was accepted.
+    All three peers propose different values.
     """
     peers = await Peers.start(cluster, 3)
     await peers.propose_everywhere(2)
-    await peers.until_decided(2)
+    with catches(wrong="a proposer that announces its own value although another value was accepted."):
+        await peers.until_decided(2)
 
 
 @graded(part="A", points=0.5, within=180.0, rules="A10 A11", unhurried=True)
 async def test_out_of_order_instances(cluster: Cluster) -> None:
     """Out-of-order instances.
 
-    The test proposes in instances 7, 6 and 5 first, then in 4 and 3, and never in 0, 1 and 2. Catches: instances that
-    wait for earlier ones; a Max() that returns the latest instance instead of the highest.
+    The test proposes in instances 7, 6 and 5 first, then in 4 and 3, and never in 0, 1 and 2. Also looks for: instances
+    that wait for earlier ones.
     """
     peers = await Peers.start(cluster, 3)
     for number, seq in ((0, 7), (0, 6), (1, 5)):
@@ -70,7 +71,8 @@ async def test_out_of_order_instances(cluster: Cluster) -> None:
         await peers.propose(number, seq, f"{seq}00")
     for seq in (6, 5, 4, 3):
         await peers.until_decided(seq)
-    await peers.expect_max(0, 7, "it has reported instance 7 as decided")
+    with catches(wrong="a Max() that returns the latest instance instead of the highest."):
+        await peers.expect_max(0, 7, "it has reported instance 7 as decided")
 
 
 @graded(part="A", points=0.5, within=180.0, rules="A3 A4", unhurried=True)
@@ -78,8 +80,8 @@ async def test_deaf_proposer(cluster: Cluster) -> None:
     """Deaf proposer.
 
     px-0 and px-4 can call the other three peers, but nobody can call px-0 and px-4. px-0 cannot even call itself. These
-    two peers can learn a decision only by proposing. Catches: a peer that sends messages to itself over the network; a
-    proposer that does not adopt the value that was already accepted.
+    two peers can learn a decision only by proposing. Also looks for: a proposer that does not adopt the value that was
+    already accepted.
     """
     peers = await Peers.start(cluster, 5)
     await peers.propose(0, 0, "hello")
@@ -90,21 +92,20 @@ async def test_deaf_proposer(cluster: Cluster) -> None:
     await peers.until_decided(1, count=3)
     await cluster.sleep(A_WHILE)
     await peers.expect_knowing(1, ["px-1", "px-2", "px-3"], "no peer can call px-0 and px-4 to tell them")
-    await peers.propose(0, 1, "xxx")
-    await peers.until_decided(1, count=4)
-    await cluster.sleep(A_WHILE)
-    await peers.expect_knowing(1, ["px-0", "px-1", "px-2", "px-3"], "no peer can call px-4 to tell it")
-    await peers.propose(4, 1, "yyy")
-    await peers.until_decided(1)
+    with catches(hang="a peer that sends messages to itself over the network."):
+        await peers.propose(0, 1, "xxx")
+        await peers.until_decided(1, count=4)
+        await cluster.sleep(A_WHILE)
+        await peers.expect_knowing(1, ["px-0", "px-1", "px-2", "px-3"], "no peer can call px-4 to tell it")
+        await peers.propose(4, 1, "yyy")
+        await peers.until_decided(1)
 
 
 @graded(part="A", points=0.5, within=180.0, rules="A6 A12", unhurried=True)
 async def test_forgetting(cluster: Cluster) -> None:
     """Forgetting.
 
-    The test calls Done(0) at all six peers and Done(1) at all but px-0. Then each peer proposes once more. Catches: a
-    Min() that uses the Done() of only one peer, or the highest Done() instead of the lowest; peers that never send
-    their Done() values to the others.
+    The test calls Done(0) at all six peers and Done(1) at all but px-0. Then each peer proposes once more.
     """
     peers = await Peers.start(cluster, 6)
     for number in range(6):
@@ -121,7 +122,10 @@ async def test_forgetting(cluster: Cluster) -> None:
         await peers.finish(number, 1)
     for number in range(6):
         await peers.propose(number, 8 + number, "xx")
-    await peers.until_min(1)
+    with catches(
+        "a Min() that is not the lowest Done() of all peers plus one; peers that never send their Done() values."
+    ):
+        await peers.until_min(1)
 
 
 @graded(part="A", points=0.5, within=180.0, rules="A12", unhurried=True, symptom="wrong")
@@ -129,7 +133,7 @@ async def test_lots_of_forgetting(cluster: Cluster) -> None:
     """Lots of forgetting.
 
     Twenty instances are proposed at once, in random order, while messages get lost. For five seconds, Done() is called
-    for random instances that are decided. Two seconds later, the test asks for all instances that are left. Catches:
+    for random instances that are decided. Two seconds later, the test asks for all instances that are left. Looks for:
     peers that crash or contradict themselves when a message about a forgotten instance arrives.
     """
     instances = 20
@@ -169,8 +173,7 @@ async def test_frees_forgotten_memory(cluster: Cluster) -> None:
     Ten values of a megabyte are decided. All peers call Done() and propose once more. Min() must rise within three
     seconds, and the peers must free half of the memory that they have gained. (Processes other than Python on Linux may
     keep freed memory. They get forty values, and may keep 30 MB each.) Then all peers propose other values for
-    forgotten instances. Catches: a peer that keeps the values of forgotten instances; a peer that opens a forgotten
-    instance again after a late Start(); a peer that does not report such an instance as Forgotten.
+    forgotten instances.
     """
     peers = await Peers.start(cluster, 3)
     await peers.propose(0, 0, "x")
@@ -188,18 +191,23 @@ async def test_frees_forgotten_memory(cluster: Cluster) -> None:
             await peers.propose(number, last + 1 + number, "z")
         await peers.until_min(last + 1, within=3.0)
     allowed = max(gained // 2, MEGABYTE) if is_exact else slack(cluster)
-    await until_shrunk(cluster, before, allowed, 3.0, "all values of a megabyte are below Min(), and must be freed")
+    with catches(hang="a peer that keeps the values of forgotten instances."):
+        await until_shrunk(cluster, before, allowed, 3.0, "all values of a megabyte are below Min(), and must be freed")
 
     async def expect_forgotten(seq: int) -> None:
         for name in peers.names:
             await peers.expect_status(name, seq, Forgotten(), "it is below Min()")
 
-    for seq in range(3):
-        await expect_forgotten(seq)
-        await peers.propose_everywhere(seq, "again")
-    await cluster.sleep(A_WHILE)
-    for seq in range(3):
-        await expect_forgotten(seq)
+    with catches(
+        wrong="a peer that opens a forgotten instance again after a late Start(); a peer that does not report such an"
+        " instance as Forgotten."
+    ):
+        for seq in range(3):
+            await expect_forgotten(seq)
+            await peers.propose_everywhere(seq, "again")
+        await cluster.sleep(A_WHILE)
+        for seq in range(3):
+            await expect_forgotten(seq)
 
 
 @graded(part="A", points=0.5, within=180.0, rules="A11", unhurried=True, symptom="wrong")
@@ -207,7 +215,7 @@ async def test_max_after_done(cluster: Cluster) -> None:
     """Paxos Max() after Done()s.
 
     Instances 0 to 10 are decided. All peers call Done(10), and propose in instance 10 again at the same time. Two
-    seconds later, Max() must still be 10. Catches: a Max() that ignores the instances for which Done() was called.
+    seconds later, Max() must still be 10.
     """
     peers = await Peers.start(cluster, 3)
     for seq in range(11):
@@ -217,8 +225,9 @@ async def test_max_after_done(cluster: Cluster) -> None:
     # As in the course, no agreement may end before the last Start. One call after the other would be too slow for that.
     await cluster.gather(*(peers.propose(number, 10, "z") for number in range(3)))
     await cluster.sleep(2 * A_WHILE)
-    for number in range(3):
-        await peers.expect_max(number, 10, "instance 10 was decided, even if it was forgotten since")
+    with catches(wrong="a Max() that ignores the instances for which Done() was called."):
+        for number in range(3):
+            await peers.expect_max(number, 10, "instance 10 was decided, even if it was forgotten since")
 
 
 @graded(part="A", points=0.5, within=180.0, rules="A7", unhurried=True, symptom="wrong")
@@ -226,8 +235,7 @@ async def test_rpc_count(cluster: Cluster) -> None:
     """RPC counts aren't too high.
 
     Five agreements with one proposer may need nine calls each: three Prepares, three Accepts, and three calls to
-    announce the decision. With three proposers, each of five agreements may need 45 calls. Catches: proposers that
-    retry without need; decisions that are announced again and again.
+    announce the decision. With three proposers, each of five agreements may need 45 calls.
     """
     peers = await Peers.start(cluster, 3)
     peers.count_calls()
@@ -237,23 +245,25 @@ async def test_rpc_count(cluster: Cluster) -> None:
     await cluster.sleep(2 * A_WHILE)
     serial = peers.calls
     print(f"{serial / 5:g} calls for each of 5 agreements with one proposer")
-    if serial > 5 * 9:
-        with about(servers=peers.names):
-            raise AssertionError(
-                f"5 agreements one after the other, with one proposer, took {serial} calls, expected {5 * 9} at most"
-            )
-    for seq in range(5, 10):
-        await cluster.gather(*(peers.propose(number, seq, peers.value(number, seq)) for number in range(3)))
-        await peers.until_decided(seq)
-    await cluster.sleep(2 * A_WHILE)
-    concurrent = peers.calls - serial
-    print(f"{concurrent / 5:g} calls for each of 5 agreements with three proposers")
-    if concurrent > 5 * 45:
-        with about(servers=peers.names):
-            raise AssertionError(
-                f"5 agreements with three proposers each took {concurrent} calls, expected {5 * 45} at most "
-                f"(with one proposer, each took {serial / 5:g})"
-            )
+    with catches(wrong="proposers that retry without need; decisions that are announced again and again."):
+        if serial > 5 * 9:
+            with about(servers=peers.names):
+                raise AssertionError(
+                    f"5 agreements one after the other, with one proposer, took {serial} calls, "
+                    f"expected {5 * 9} at most"
+                )
+        for seq in range(5, 10):
+            await cluster.gather(*(peers.propose(number, seq, peers.value(number, seq)) for number in range(3)))
+            await peers.until_decided(seq)
+        await cluster.sleep(2 * A_WHILE)
+        concurrent = peers.calls - serial
+        print(f"{concurrent / 5:g} calls for each of 5 agreements with three proposers")
+        if concurrent > 5 * 45:
+            with about(servers=peers.names):
+                raise AssertionError(
+                    f"5 agreements with three proposers each took {concurrent} calls, expected {5 * 45} at most "
+                    f"(with one proposer, each took {serial / 5:g})"
+                )
 
 
 async def fifty_instances(cluster: Cluster, active: int, unreliable: bool) -> None:
@@ -271,7 +281,7 @@ async def fifty_instances(cluster: Cluster, active: int, unreliable: bool) -> No
 async def test_many_instances(cluster: Cluster) -> None:
     """Many instances.
 
-    Three peers all propose in fifty instances, five at a time. Catches: an acceptor that accepts a ballot although it
+    Three peers all propose in fifty instances, five at a time. Looks for: an acceptor that accepts a ballot although it
     has promised a higher one.
     """
     await fifty_instances(cluster, active=5, unreliable=False)
@@ -281,22 +291,22 @@ async def test_many_instances(cluster: Cluster) -> None:
 async def test_minority_proposal_ignored(cluster: Cluster) -> None:
     """Minority proposal ignored.
 
-    Three of five peers decide. Then a fourth peer starts and proposes another value. Catches: a proposer that does not
-    adopt the value that was decided before it started.
+    Three of five peers decide. Then a fourth peer starts and proposes another value.
     """
     peers = await Peers.start(cluster, 5, absent=[0, 4])
     await peers.propose(1, 1, "111")
     await peers.until_decided(1)
     await peers.add(0)
     await peers.propose(0, 1, "222")
-    await peers.expect_decided(1, "111")
+    with catches(wrong="a proposer that does not adopt the accepted value; an acceptor that does not report it."):
+        await peers.expect_decided(1, "111")
 
 
 @graded(part="A", points=1, within=300.0, rules="A2 A5 A8", unhurried=True)
 async def test_many_instances_unreliable(cluster: Cluster) -> None:
     """Many instances, unreliable RPC.
 
-    Three peers all propose in fifty instances, three at a time, while requests and replies get lost. Catches: a
+    Three peers all propose in fifty instances, three at a time, while requests and replies get lost. Looks for: a
     proposer that gives up, counts a vote twice, or continues without a majority.
     """
     await fifty_instances(cluster, active=3, unreliable=True)
@@ -306,35 +316,35 @@ async def test_many_instances_unreliable(cluster: Cluster) -> None:
 async def test_no_decision_if_partitioned(cluster: Cluster) -> None:
     """No decision if partitioned.
 
-    For three seconds, five peers are split into three groups, none of which is a majority. Catches: a proposer that
-    needs a majority of the peers that answer, and not of all peers.
+    For three seconds, five peers are split into three groups, none of which is a majority.
     """
     peers = await Peers.start(cluster, 5)
     part(cluster, "02", "13", "4")
     await peers.propose(1, 0, "111")
-    await peers.expect_undecided(0, "px-1 reaches only px-3, and two of five are no majority", 3 * A_WHILE)
+    with catches(wrong="a proposer that decides without a majority of all peers."):
+        await peers.expect_undecided(0, "px-1 reaches only px-3, and two of five are no majority", 3 * A_WHILE)
 
 
 @graded(part="A", points=1, within=120.0, rules="A5 A8", unhurried=True, symptom="hang")
 async def test_decision_in_majority_partition(cluster: Cluster) -> None:
     """Decision in majority partition.
 
-    A proposer can reach only a minority for three seconds, and then a majority. Catches: a proposer that gives up.
+    A proposer can reach only a minority for three seconds, and then a majority.
     """
     peers = await Peers.start(cluster, 5)
     part(cluster, "02", "13", "4")
     await peers.propose(1, 0, "111")
     await cluster.sleep(3 * A_WHILE)
     part(cluster, "0", "123", "4")
-    await peers.until_decided(0, count=3, within=2.0 + DECIDE_WITHIN)
+    with catches(hang="a proposer that gives up."):
+        await peers.until_decided(0, count=3, within=2.0 + DECIDE_WITHIN)
 
 
 @graded(part="A", points=1, within=120.0, rules="A3 A5", unhurried=True)
 async def test_all_agree_after_full_heal(cluster: Cluster) -> None:
     """All agree after full heal.
 
-    Three of five peers have decided. The other two propose other values while they are still cut off. Catches: a
-    proposer that insists on its own value after it was cut off, although another value has been decided.
+    Three of five peers have decided. The other two propose other values while they are still cut off.
     """
     peers = await Peers.start(cluster, 5)
     part(cluster, "0", "123", "4")
@@ -343,7 +353,10 @@ async def test_all_agree_after_full_heal(cluster: Cluster) -> None:
     await peers.propose(0, 0, "1000")
     await peers.propose(4, 0, "1004")
     part(cluster, "01234")
-    await peers.until_decided(0)
+    with catches(
+        wrong="a proposer that insists on its own value after it was cut off, although another value has been decided."
+    ):
+        await peers.until_decided(0)
 
 
 async def switch(cluster: Cluster, peers: Peers, unreliable: bool) -> None:
@@ -369,7 +382,8 @@ async def test_one_peer_switches(cluster: Cluster) -> None:
     """One peer switches partitions.
 
     Three of five peers decide what px-0 proposed. Then px-2 is cut off from px-0 and px-1, and connected to px-3 and
-    px-4. Before that, px-3 has proposed another value. Catches: an acceptor that does not report what it has accepted.
+    px-4. Before that, px-3 has proposed another value. Looks for: an acceptor that does not report what it has
+    accepted.
     """
     peers = await Peers.start(cluster, 5)
     await switch(cluster, peers, unreliable=False)
@@ -380,8 +394,8 @@ async def test_one_peer_switches_unreliable(cluster: Cluster) -> None:
     """One peer switches partitions, unreliable.
 
     Three of five peers decide, while all five propose and messages get lost. Then px-2 is connected to the other two
-    peers. Catches: an acceptor that does not report what it has accepted; a proposer that adopts an accepted value, but
-    not the one with the highest ballot.
+    peers. Looks for: an acceptor that does not report what it has accepted; a proposer that adopts an accepted value,
+    but not the one with the highest ballot.
     """
     peers = await Peers.start(cluster, 5)
     await switch(cluster, peers, unreliable=True)
@@ -393,7 +407,7 @@ async def test_many_requests_changing_partitions(cluster: Cluster) -> None:
 
     For twenty seconds (six in the simulation), five peers all propose in a series of instances, while messages get lost
     and the partition changes several times a second. When all peers are connected again, a majority must learn the
-    decision of each instance. Catches: a promise or an accepted value that is ignored when proposers compete; a
+    decision of each instance. Looks for: a promise or an accepted value that is ignored when proposers compete; a
     proposer that gives up.
     """
     peers = await Peers.start(cluster, 5)

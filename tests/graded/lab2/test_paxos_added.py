@@ -35,6 +35,7 @@ from labs.testing import (
     Storm,
     Trap,
     about,
+    catches,
     expect_dead,
     graded,
     live_memory,
@@ -58,8 +59,8 @@ TELL_AGAIN: Final = "a proposer must repeat its announcement until each peer has
 async def test_any_value(cluster: Cluster) -> None:
     """A value may be any text, an instance any number.
 
-    The values include the empty string: three of five peers decide it, and the other two learn it later. Catches: an
-    empty value that is treated as none; a table with an entry for every instance number up to the highest.
+    The values include the empty string: three of five peers decide it, and the other two learn it later. Also looks
+    for: a table with an entry for every instance number up to the highest.
     """
     peers = await Peers.start(cluster, 5)
     values = {0: "a\nb\r\n\0", 1: '"ключ" = {日本 🦜}', 2: "", 1_000_000_000: "far", 3: "null"}
@@ -70,8 +71,9 @@ async def test_any_value(cluster: Cluster) -> None:
     await peers.propose(0, 4, "")
     await peers.until_decided(4, count=3)
     part(cluster, "01", "234")
-    await peers.propose(3, 4, "not empty")
-    await peers.expect_decided(4, "")
+    with catches(wrong="an empty value that is treated as none."):
+        await peers.propose(3, 4, "not empty")
+        await peers.expect_decided(4, "")
 
 
 @graded(part="A+", points=0.5, within=90.0, rules="A7 A12", symptom="wrong")
@@ -79,9 +81,7 @@ async def test_nothing_to_agree_on(cluster: Cluster) -> None:
     """Peers exchange no messages when there is nothing to agree on.
 
     Forty instances are decided, five of them with three proposers, and Done() is called for twenty. Then the peers must
-    be silent, also when they get Min(), Max(), or Status() or Start() for these instances. Catches: a proposer that
-    goes on after it has lost; a peer that runs an agreement again although it knows the result; a Status(), Min() or
-    Max() that asks other peers; a Start() below Min() that opens the instance again.
+    be silent, also when they get Min(), Max(), or Status() or Start() for these instances.
     """
     also_start_decided = not cluster.parameters.get("start_may_agree_again", False)
     peers = await Peers.start(cluster, 3)
@@ -100,12 +100,13 @@ async def test_nothing_to_agree_on(cluster: Cluster) -> None:
     peers.count_calls()
     await cluster.sleep(2 * A_WHILE)
     idle = await peers.calls_within(A_WHILE)
-    if idle > 10:
-        with about(servers=peers.names):
-            raise AssertionError(
-                f"three peers called each other {idle} times in {A_WHILE:g} s, expected 10 at most: "
-                f"all instances had been decided everywhere two seconds earlier"
-            )
+    with catches(wrong="a proposer or an announcement that goes on after the decision."):
+        if idle > 10:
+            with about(servers=peers.names):
+                raise AssertionError(
+                    f"three peers called each other {idle} times in {A_WHILE:g} s, expected 10 at most: "
+                    f"all instances had been decided everywhere two seconds earlier"
+                )
     unused = range(1000, 1010)
     began, before = cluster.now(), peers.calls
     for seq in (*range(20), *range(24, 44), *unused):
@@ -117,13 +118,18 @@ async def test_nothing_to_agree_on(cluster: Cluster) -> None:
             await peers.propose_everywhere(seq, "second")
     await cluster.sleep(A_WHILE)
     calls, seconds = peers.calls - before, cluster.now() - began
-    if calls > 2 * idle * seconds / A_WHILE + 20:
-        started = "decided or forgotten" if also_start_decided else "forgotten"
-        with about(servers=peers.names):
-            raise AssertionError(
-                f"three peers called each other {calls} times in {seconds:.1f} s, and {idle} times in {A_WHILE:g} s "
-                f"before: they got only Status, Min, Max, and Start for instances that are {started}"
-            )
+    with catches(
+        wrong="a Start() that runs a decided or forgotten instance again; a Status(), Min() or Max() that asks other "
+        "peers."
+    ):
+        if calls > 2 * idle * seconds / A_WHILE + 20:
+            started = "decided or forgotten" if also_start_decided else "forgotten"
+            with about(servers=peers.names):
+                raise AssertionError(
+                    f"three peers called each other {calls} times in {seconds:.1f} s, and {idle} times in "
+                    f"{A_WHILE:g} s "
+                    f"before: they got only Status, Min, Max, and Start for instances that are {started}"
+                )
     for seq in (*range(20), *range(24, 44)):
         for name in peers.names:
             await peers.status(name, seq)
@@ -134,8 +140,7 @@ async def test_calls_while_cut_off(cluster: Cluster) -> None:
     """A proposer that reaches nobody pauses before it retries.
 
     px-0 has proposed before, and px-4 has not. Both propose while everything that they send is lost. Their calls fail
-    at once. Catches: a proposer that retries in a busy loop, in phase 1 or phase 2; a proposer that does not retry at
-    all.
+    at once.
     """
     most = 300
     peers = await Peers.start(cluster, 5)
@@ -148,18 +153,21 @@ async def test_calls_while_cut_off(cluster: Cluster) -> None:
         await peers.propose(number, 1 + number, "alone")
     await cluster.sleep(2 * A_WHILE)
     seconds = cluster.now() - began
-    for proposer in ("px-0", "px-4"):
-        calls = sum(cluster.calls(name, proposer) for name in peers.names)
-        if calls > most * 4 * seconds:
-            with about(servers=[proposer]):
-                raise AssertionError(
-                    f"{proposer}, which reaches no other peer, made {calls} calls in {seconds:.1f} s for one proposal, "
-                    f"expected at most {most} a second to each of 4 peers. Does it pause before it tries again?"
-                )
+    with catches(wrong="a proposer that retries in a busy loop, in phase 1 or phase 2."):
+        for proposer in ("px-0", "px-4"):
+            calls = sum(cluster.calls(name, proposer) for name in peers.names)
+            if calls > most * 4 * seconds:
+                with about(servers=[proposer]):
+                    raise AssertionError(
+                        f"{proposer}, which reaches no other peer, made {calls} calls in {seconds:.1f} s for "
+                        "one proposal, "
+                        f"expected at most {most} a second to each of 4 peers. Does it pause before it tries again?"
+                    )
     for name in peers.names:
         cluster.untap(name)
-    for number in (0, 4):
-        await peers.until_decided(1 + number, among=[f"px-{number}"])
+    with catches(hang="a proposer that does not retry, or that pauses too long."):
+        for number in (0, 4):
+            await peers.until_decided(1 + number, among=[f"px-{number}"])
 
 
 @graded(part="A+", points=0.5, within=90.0, rules="A9")
@@ -168,8 +176,7 @@ async def test_decision_is_told_again(cluster: Cluster) -> None:
 
     px-2 accepts its own value and is cut off, and px-0 gets another value decided. Then px-0 can call px-2 again. After
     that, only px-0 proposes, thirty times, while requests and replies get lost. The sender notices a lost message and
-    can send it again. Catches: a decision that is announced only once, even if the message is lost; a peer that hears
-    of a decision and takes the value that it has accepted itself.
+    can send it again.
     """
     peers = await Peers.start(cluster, 3)
     cluster.cut("px-2", "px-1")
@@ -181,15 +188,20 @@ async def test_decision_is_told_again(cluster: Cluster) -> None:
     await peers.until_decided(0, among=["px-0"])
     await cluster.sleep(2 * ROUND)  # the last Accepts of px-0 are lost, too
     cluster.join("px-0", "px-2")
-    await peers.until_decided(0, among=["px-2"], hint=TELL_AGAIN)
+    with catches(
+        hang="a decision that is announced only once, even if the message is lost.",
+        wrong="a peer that hears of a decision and takes the value that it has accepted itself.",
+    ):
+        await peers.until_decided(0, among=["px-2"], hint=TELL_AGAIN)
     part(cluster, "012")
     cluster.release("px-2", "px-0")
     for name in peers.names:
         cluster.tap(name, UNRELIABLE)
     for seq in range(1, 31):
         await peers.propose(0, seq, f"{seq}")
-    for seq in range(31):
-        await peers.until_decided(seq, hint=TELL_AGAIN)
+    with catches(hang="a decision that is announced only once, even if the message is lost."):
+        for seq in range(31):
+            await peers.until_decided(seq, hint=TELL_AGAIN)
 
 
 # --- forgetting ------------------------------------------------------------------------------------------------------
@@ -199,8 +211,7 @@ async def test_decision_is_told_again(cluster: Cluster) -> None:
 async def test_done_never_goes_back(cluster: Cluster) -> None:
     """A lower Done() after a higher one changes nothing.
 
-    The lower values come from the application, and then from late copies of old requests. Catches: a peer that uses the
-    latest Done() value instead of the highest, so that it forgets nothing or Min() gets lower.
+    The lower values come from the application, and then from late copies of old requests.
     """
     peers = await Peers.start(cluster, 3)
     old_requests = cluster.trap(peers.names, peers.names, count=math.inf, holds=False)
@@ -213,10 +224,14 @@ async def test_done_never_goes_back(cluster: Cluster) -> None:
         for seq in (4, 10, 3):
             await peers.finish(number, seq)
     await peers.spread_done(11)
-    await peers.until_min(11)
-    await peers.finish_everywhere(5)
-    await peers.spread_done(14)
-    await peers.until_min(11)
+    with catches(
+        "a peer that uses the latest Done() value instead of the highest, so that it forgets nothing or Min() gets "
+        "lower."
+    ):
+        await peers.until_min(11)
+        await peers.finish_everywhere(5)
+        await peers.spread_done(14)
+        await peers.until_min(11)
     one_of_each_kind = {(request.method, request.dst): request for request in old_requests.caught}
     for request in one_of_each_kind.values():
         request.repeat()
@@ -229,7 +244,7 @@ async def test_not_forgotten_too_early(cluster: Cluster) -> None:
     """No instance is forgotten while one peer may still need it.
 
     px-2 is cut off while five instances are decided. The other two call Done() for them and continue. Then px-2
-    proposes another value in each of these instances, and calls Done() for three. Catches: a peer that forgets an
+    proposes another value in each of these instances, and calls Done() for three. Looks for: a peer that forgets an
     instance as soon as its own application has called Done() for it; a peer that reports an instance as Forgotten
     because it has never heard of it; a peer that also forgets the instance with the number Min().
     """
@@ -265,8 +280,7 @@ async def test_done_goes_both_ways(cluster: Cluster) -> None:
 
     There are two peers. Done() is called at both, and after that only px-0 proposes, and px-1 can only reply. Each peer
     must learn the Done() value of the other. In a second group, py-1 and py-2 can hear of each other only through py-0:
-    first from its requests, and then from its replies. Catches: peers that send their Done() values only from proposers
-    to acceptors, or only from acceptors to proposers; a peer that does not pass on the Done() values of others.
+    first from its requests, and then from its replies.
     """
     peers = await Peers.start(cluster, 2)
     for seq in range(3):
@@ -277,7 +291,11 @@ async def test_done_goes_both_ways(cluster: Cluster) -> None:
     for seq in range(3, 8):
         await peers.propose(0, seq, f"{seq}")
         await peers.until_decided(seq, among=["px-0"])
-    await peers.until_min(3)
+    with catches(
+        hang="peers that send their Done() values only from proposers to acceptors, or only from acceptors to "
+        "proposers."
+    ):
+        await peers.until_min(3)
 
     peers = await Peers.start(cluster, 3, prefix="py")
     await peers.propose(0, 0, "0")
@@ -295,7 +313,8 @@ async def test_done_goes_both_ways(cluster: Cluster) -> None:
     for seq, number in enumerate((1, 2, 1, 2), 6):
         await peers.propose(number, seq, f"{seq}")
         await peers.until_decided(seq, among=["py-0", f"py-{number}"])
-    await peers.until_min(6)
+    with catches(hang="a peer that does not pass on the Done() values of others."):
+        await peers.until_min(6)
 
 
 async def time_out(cluster: Cluster, requests: Trap) -> None:
@@ -313,7 +332,6 @@ async def test_late_messages_are_forgotten(cluster: Cluster) -> None:
     px-2 proposes ten or more values of a megabyte, but its messages to px-1 are late by seconds. Meanwhile px-0 and
     px-2 decide these instances, Done() is called for them at all peers, and px-1 forgets them. At the end, px-0
     gets the requests of px-2 a second time. In real processes, a leak of this size counts only for Python on Linux.
-    Catches: a peer that opens a forgotten instance again because of a late Prepare, Accept or announcement.
     """
     peers = await Peers.start(cluster, 3)
     for number in range(3):
@@ -359,20 +377,23 @@ async def test_late_messages_are_forgotten(cluster: Cluster) -> None:
     await peers.until_min(last + 1)
     messages.release()
     await cluster.sleep(A_WHILE)
-    for seq in late:
-        await peers.expect_status("px-1", seq, Forgotten(), "it is below Min()")
-    since = f"instances 3 to {last} were proposed"
-    await until_freed(cluster, before, allowed, since, "they are below Min(), also after the late messages of px-2")
+    with catches(
+        wrong="a peer that opens a forgotten instance again because of a late Prepare, Accept or announcement."
+    ):
+        for seq in late:
+            await peers.expect_status("px-1", seq, Forgotten(), "it is below Min()")
+        since = f"instances 3 to {last} were proposed"
+        await until_freed(cluster, before, allowed, since, "they are below Min(), also after the late messages of px-2")
 
-    before = await live_memory(cluster, ["px-0"])
-    for request in copies.caught:
-        request.repeat()
-        await cluster.sleep(0.005)  # all at once, they would need large buffers
-    await cluster.sleep(ROUND)
-    for seq in late:
-        await peers.expect_status("px-0", seq, Forgotten(), "it is below Min()")
-    since = "it got late copies of the requests of px-2"
-    await until_freed(cluster, before, allowed, since, f"instances 3 to {last} are below Min()")
+        before = await live_memory(cluster, ["px-0"])
+        for request in copies.caught:
+            request.repeat()
+            await cluster.sleep(0.005)  # all at once, they would need large buffers
+        await cluster.sleep(ROUND)
+        for seq in late:
+            await peers.expect_status("px-0", seq, Forgotten(), "it is below Min()")
+        since = "it got late copies of the requests of px-2"
+        await until_freed(cluster, before, allowed, since, f"instances 3 to {last} are below Min()")
 
 
 @graded(part="A+", points=0.5, within=60.0, rules="A5 A12", symptom="wrong")
@@ -381,7 +402,7 @@ async def test_forgotten_proposal_ends(cluster: Cluster) -> None:
 
     Everything that px-2 sends is lost, so it keeps retrying. Meanwhile the other two peers decide the instance, and
     Done() is called for it at all peers. If px-2 has learned neither, its requests arrive until every peer has proposed
-    once more. Catches: a proposer that never stops, because it only checks whether its instance is decided.
+    once more.
     """
     peers = await Peers.start(cluster, 3)
 
@@ -407,13 +428,14 @@ async def test_forgotten_proposal_ends(cluster: Cluster) -> None:
         await cluster.sleep(A_WHILE)
         lose_requests(1.0)
     busy = await peers.calls_within(2 * A_WHILE)
-    if busy > 2 * idle + 10:
-        with about(servers=peers.names):
-            raise AssertionError(
-                f"the peers made {busy} calls in {2 * A_WHILE:g} s, and {idle} before px-2 proposed in instance 0. "
-                f"Instances 1 to 3 are decided, and Done(0) was called at all peers, so nobody should propose any "
-                f"more: all that px-2 sends is lost, but the others can still call it"
-            )
+    with catches(wrong="a proposer that never stops, because it only checks whether its instance is decided."):
+        if busy > 2 * idle + 10:
+            with about(servers=peers.names):
+                raise AssertionError(
+                    f"the peers made {busy} calls in {2 * A_WHILE:g} s, and {idle} before px-2 proposed in instance 0. "
+                    f"Instances 1 to 3 are decided, and Done(0) was called at all peers, so nobody should propose any "
+                    f"more: all that px-2 sends is lost, but the others can still call it"
+                )
 
 
 # --- peers that die, are paused, or lose their memory ----------------------------------------------------------------
@@ -435,8 +457,8 @@ async def test_proposers_die(cluster: Cluster) -> None:
     px-0 proposes in ten instances, and is killed after phase 2, before it can announce a decision. Then px-1 proposes
     in these and in ten more, and is killed after phase 1. During each phase, the proposer gets a second Start() with
     another value for some instances. Values that were decided must stay decided. In a second group, py-2 dies after
-    phase 1, and only py-0 proposes, which has missed that ballot. Catches: a value that is reported as decided before a
-    majority has accepted it; an acceptor that forgets its accepted value when it makes a promise; instances that only
+    phase 1, and only py-0 proposes, which has missed that ballot. Looks for: a value that is reported as decided before
+    a majority has accepted it; an acceptor that forgets its accepted value when it makes a promise; instances that only
     their first proposer can finish; a second Start() that gives a ballot a second value; a proposer that gives up after
     a refusal.
     """
@@ -473,7 +495,7 @@ async def test_proposer_sleeps(cluster: Cluster) -> None:
     """A proposer that was paused between two phases does not undo a decision.
 
     px-0 proposes in ten instances, and is paused (SIGSTOP) after phase 1. The others decide. Then px-0 resumes, and its
-    Accepts arrive before it hears of the decisions. Catches: an acceptor that obeys an old Accept although it has
+    Accepts arrive before it hears of the decisions. Looks for: an acceptor that obeys an old Accept although it has
     promised or accepted a higher ballot.
     """
     peers = await Peers.start(cluster, 5)
@@ -504,9 +526,7 @@ async def test_peer_that_lost_its_memory(cluster: Cluster) -> None:
     """A peer that lost its memory does not vote.
 
     px-0 and px-2 decide while px-1 is cut off. Then px-2 restarts without memory, and px-0 is cut off. First px-1
-    proposes, then px-2. Five more peers, py-0 to py-4, do the same with two restarts. Catches: a peer that votes after
-    a restart, although it may have voted in the same instance before; a proposer that needs fewer votes when peers have
-    restarted. With these mistakes, a second value is decided.
+    proposes, then px-2. Five more peers, py-0 to py-4, do the same with two restarts.
     """
 
     async def play(peers: Peers, unaware: str, restarting: str) -> None:
@@ -524,14 +544,17 @@ async def test_peer_that_lost_its_memory(cluster: Cluster) -> None:
         await peers.until_decided(0, among=peers.names[:2])
 
     three, five = await Peers.start(cluster, 3), await Peers.start(cluster, 5, prefix="py")
-    await cluster.gather(play(three, "1", "2"), play(five, "12", "34"))
+    with catches(
+        wrong="a peer that votes after a restart; a proposer that needs fewer votes when peers have restarted."
+    ):
+        await cluster.gather(play(three, "1", "2"), play(five, "12", "34"))
 
 
 @graded(part="A+", points=2, within=90.0, rules="A8")
 async def test_dead_minority(cluster: Cluster) -> None:
     """Four or five peers can decide while three are alive, but not with two.
 
-    There are two separate groups: the four peers px-0 to px-3, and the five peers py-0 to py-4. Catches: a proposer
+    There are two separate groups: the four peers px-0 to px-3, and the five peers py-0 to py-4. Looks for: a proposer
     that waits for more votes than a majority; a proposer that treats half of the peers as a majority; a proposer that
     needs fewer votes when some peers are dead.
     """
@@ -559,8 +582,7 @@ async def test_hanging_minority(cluster: Cluster) -> None:
     """Two peers that hang do not slow down the other three.
 
     px-3 and px-4 are paused (SIGSTOP), so calls to them do not fail, but get no reply. Later, messages to px-1 and px-2
-    take half a second, and then those to px-3 and px-4. Catches: a proposer that calls one peer after the other, or
-    waits until all peers have replied; a proposer that always waits for the same two peers.
+    take half a second, and then those to px-3 and px-4.
     """
     peers = await Peers.start(cluster, 5)
     numbers = iter(range(100))
@@ -584,15 +606,19 @@ async def test_hanging_minority(cluster: Cluster) -> None:
 
     for name in peers.names[3:]:
         cluster.pause(name)
-    await check("px-3 and px-4 hung", 3, peers.names[:3], A_WHILE)
-    for name in peers.names[3:]:
-        cluster.resume(name)
-    for slow in (["px-1", "px-2"], ["px-3", "px-4"]):
-        for name in slow:
-            cluster.tap(name, Faults(delay=0.45))
-        await check(f"messages to {' and '.join(slow)} took 0.45 s", 1, ["px-0"], 0.3)
-        for name in slow:
-            cluster.untap(name)
+    with catches(
+        hang="a proposer that calls one peer after the other, or waits until all peers have replied; a proposer that "
+        "always waits for the same two peers."
+    ):
+        await check("px-3 and px-4 hung", 3, peers.names[:3], A_WHILE)
+        for name in peers.names[3:]:
+            cluster.resume(name)
+        for slow in (["px-1", "px-2"], ["px-3", "px-4"]):
+            for name in slow:
+                cluster.tap(name, Faults(delay=0.45))
+            await check(f"messages to {' and '.join(slow)} took 0.45 s", 1, ["px-0"], 0.3)
+            for name in slow:
+                cluster.untap(name)
 
 
 @graded(part="A+", points=0.5, within=60.0, rules="A4", symptom="hang")
@@ -600,21 +626,21 @@ async def test_own_vote(cluster: Cluster) -> None:
     """A peer needs no network to vote for itself.
 
     px-2 of three is dead, and nobody can call px-0, not even px-0 itself. With px-1 and its own vote, px-0 still has a
-    majority. Catches: a peer that sends messages to itself over the network.
+    majority.
     """
     peers = await Peers.start(cluster, 3)
     await cluster.kill("px-2")
     cluster.deafen("px-0")
     await peers.propose(0, 0, "own")
-    await peers.until_decided(0)
+    with catches(hang="a peer that sends messages to itself over the network."):
+        await peers.until_decided(0)
 
 
 @graded(part="A+", points=0.5, within=60.0, rules="A10", symptom="wrong")
 async def test_many_agreements_at_once(cluster: Cluster) -> None:
     """Many agreements run at the same time.
 
-    Messages take 0.3 s, and px-0 proposes in twenty instances at once. Catches: a peer that starts an agreement only
-    when the previous one is finished.
+    Messages take 0.3 s, and px-0 proposes in twenty instances at once.
     """
     peers = await Peers.start(cluster, 3)
     for name in peers.names:
@@ -626,12 +652,13 @@ async def test_many_agreements_at_once(cluster: Cluster) -> None:
         await peers.until_decided(seq, among=["px-0"], timed=True)
     seconds = cluster.now() - began
     allowed = 5.0 * cluster.patience
-    if seconds > 1.2 * allowed:  # one after the other, they take at least 20 * STEP
-        with about(servers=["px-0"]):
-            raise AssertionError(
-                f"20 agreements that started at the same time took {seconds:.1f} s, expected {allowed:g} s at most: "
-                f"each message takes {STEP:g} s, and an agreement must not wait for the others"
-            )
+    with catches(wrong="a peer that starts an agreement only when the previous one is finished."):
+        if seconds > 1.2 * allowed:  # one after the other, they take at least 20 * STEP
+            with about(servers=["px-0"]):
+                raise AssertionError(
+                    f"20 agreements that started at the same time took {seconds:.1f} s, expected {allowed:g} s "
+                    f"at most: each message takes {STEP:g} s, and an agreement must not wait for the others"
+                )
 
 
 @graded(part="A+", points=0.25, within=120.0, rules="A5 A8", symptom="hang")
@@ -639,8 +666,8 @@ async def test_one_way_ring(cluster: Cluster) -> None:
     """A peer can decide if it can call two of the four others.
 
     Five peers form a ring, and each peer can call only the next two. These three peers are a majority. All five peers
-    propose, and then px-0 and px-1 in turns. Catches: a proposer that always needs the same peer, or that gives up when
-    other proposers interfere; a proposer that does not try a higher number after a refusal.
+    propose, and then px-0 and px-1 in turns. Looks for: a proposer that always needs the same peer, or that gives up
+    when other proposers interfere; a proposer that does not try a higher number after a refusal.
     """
     peers = await Peers.start(cluster, 5)
     for number in range(5):
@@ -661,7 +688,7 @@ async def test_one_way_ring(cluster: Cluster) -> None:
 async def test_many_instances_evil(cluster: Cluster) -> None:
     """Many instances; lost, doubled and reordered messages.
 
-    Five peers all propose in thirty instances, five at a time. Catches: a vote that is counted twice; an old message
+    Five peers all propose in thirty instances, five at a time. Looks for: a vote that is counted twice; an old message
     that is mistaken for a new one.
     """
     peers = await Peers.start(cluster, 5)
@@ -675,7 +702,7 @@ async def test_peers_in_a_storm(cluster: Cluster) -> None:
     """All surviving peers agree, whatever happens to five peers of which two die.
 
     Random peers propose while links, messages and peers fail in many ways. Then all surviving peers recover, and every
-    instance must be decided. Catches: mistakes that no other test looks for.
+    instance must be decided. Looks for: mistakes that no other test looks for.
     """
     peers = await Peers.start(cluster, 5)
     storm = Storm(cluster, peers.names, deaths=2)
@@ -730,17 +757,19 @@ async def test_any_majority(cluster: Cluster) -> None:
     """Any majority can decide, whoever is in it.
 
     Eight times, one of three peers is cut off, and one of the other two proposes. So a peer may have to vote although
-    it has missed earlier agreements. Catches: a peer that votes only if it knows all earlier decisions; a proposer that
-    always needs the same majority.
+    it has missed earlier agreements.
     """
     peers = await Peers.start(cluster, 3)
     pairs = [(0, 1), (0, 2), (1, 2), (1, 0), (2, 0), (2, 1)]  # in each pair, the first peer proposes
-    for seq, pair in enumerate([*pairs, *pairs[:2]]):
-        proposer, other = pair
-        away = 3 - proposer - other
-        part(cluster, f"{proposer}{other}", f"{away}")
-        await peers.propose(proposer, seq, f"{seq}")
-        await peers.until_decided(seq, among=[f"px-{proposer}"])
+    with catches(
+        hang="a peer that votes only if it knows all earlier decisions; a proposer that always needs the same majority."
+    ):
+        for seq, pair in enumerate([*pairs, *pairs[:2]]):
+            proposer, other = pair
+            away = 3 - proposer - other
+            part(cluster, f"{proposer}{other}", f"{away}")
+            await peers.propose(proposer, seq, f"{seq}")
+            await peers.until_decided(seq, among=[f"px-{proposer}"])
 
 
 @graded(part="A+", points=0.5, within=120.0, rules="A3")
@@ -750,8 +779,8 @@ async def test_much_was_missed(cluster: Cluster) -> None:
     px-3 and px-4 are cut off while the other three peers decide twelve values, each of one megabyte. Then px-4 can
     reach px-1 and px-2, and proposes other values in all twelve instances at once. It need not finish, because so many
     long calls can time out, but it must not change a decision. At last, px-3 must learn the decisions from px-0 alone,
-    or by proposing if the course lets a proposer announce only once. Catches: a peer that leaves out decisions because
-    they do not fit into one message.
+    or by proposing if the course lets a proposer announce only once. Looks for: a peer that leaves out decisions
+    because they do not fit into one message.
     """
     peers = await Peers.start(cluster, 5)
     part(cluster, "012", "3", "4")
@@ -783,7 +812,7 @@ async def test_beside_a_busy_proposer(cluster: Cluster) -> None:
     """A proposal is decided although another peer proposes all the time.
 
     px-0 proposes in a new instance every 20 ms, while px-1 proposes in a single other instance. This must be decided
-    within ten seconds. The test does this four times. Catches: a proposer that waits until no other peer proposes.
+    within ten seconds. The test does this four times.
     """
     peers = await Peers.start(cluster, 3)
     await peers.propose(0, 0, "x")
@@ -799,13 +828,14 @@ async def test_beside_a_busy_proposer(cluster: Cluster) -> None:
             await cluster.sleep(0.02)
 
     busy = cluster.spawn(keep_busy())
-    for mine in range(1_000_000, 1_000_004):  # px-0 may stall by chance, but hardly each time
-        await cluster.sleep(ROUND)
-        await peers.until_decided(seq, among=["px-0"])
-        await peers.propose(1, mine, "mine")
-        what = f"px-1 to report instance {mine} as decided, while px-0 proposes in other instances"
-        with about(asked="px-1", request="Status", instance=mine, servers=["px-0"]):
-            await cluster.until(partial(peers.knowing, mine, ["px-1"]), 10 * A_WHILE, what)
+    with catches(hang="a proposer that waits until no other peer proposes."):
+        for mine in range(1_000_000, 1_000_004):  # px-0 may stall by chance, but hardly each time
+            await cluster.sleep(ROUND)
+            await peers.until_decided(seq, among=["px-0"])
+            await peers.propose(1, mine, "mine")
+            what = f"px-1 to report instance {mine} as decided, while px-0 proposes in other instances"
+            with about(asked="px-1", request="Status", instance=mine, servers=["px-0"]):
+                await cluster.until(partial(peers.knowing, mine, ["px-1"]), 10 * A_WHILE, what)
     over.set()
     await busy
 
@@ -816,8 +846,8 @@ async def test_peer_that_hears_no_answer(cluster: Cluster) -> None:
 
     For eight seconds, px-2 can call the other two peers but gets no replies, and they cannot call px-2. Meanwhile px-2
     keeps proposing, and px-0 and px-1 must decide other instances. Afterwards px-2 must learn these decisions. If calls
-    need a timeout, px-2 then proposes once more, and its first calls hang forever. Catches: a proposer that gives up
-    when another peer has promised a higher ballot; peers that call px-2 without any pause, or never again.
+    need a timeout, px-2 then proposes once more, and its first calls hang forever. Also looks for: peers that call px-2
+    without any pause, or never again.
     """
     most = 400
     peers = await Peers.start(cluster, 3)
@@ -826,9 +856,10 @@ async def test_peer_that_hears_no_answer(cluster: Cluster) -> None:
         cluster.tap("px-2", Faults(request_lost=1.0), sources=[name])
     await peers.propose(2, 0, "unheard")
     await cluster.sleep(3 * A_WHILE)
-    for seq in (1, 2):  # only one for each peer, which may announce each decision in a loop of its own
-        await peers.propose(seq % 2, seq, f"{seq}")
-        await peers.until_decided(seq, among=["px-0", "px-1"])
+    with catches(hang="a proposer that gives up when another peer has promised a higher ballot."):
+        for seq in (1, 2):  # only one for each peer, which may announce each decision in a loop of its own
+            await peers.propose(seq % 2, seq, f"{seq}")
+            await peers.until_decided(seq, among=["px-0", "px-1"])
     before, began = cluster.calls("px-2"), cluster.now()
     await cluster.sleep(5 * A_WHILE)
     calls, seconds = cluster.calls("px-2") - before, cluster.now() - began
@@ -862,8 +893,8 @@ async def test_attack_on_peers(cluster: Cluster) -> None:
 
     Peers die, restart and are paused, and links fail, while all peers propose in a few instances. Several of these
     failures happen at the same time. Then all failures end. If a majority never died, every instance must be decided.
-    If no peer died and your course has forgetting, all must then forget the instances. Catches: mistakes that need two
-    failures at the same time; a late or duplicated message that is mistaken for a new one.
+    If no peer died and your course has forgetting, all must then forget the instances. Looks for: mistakes that need
+    two failures at the same time; a late or duplicated message that is mistaken for a new one.
     """
     random = cluster.random
     peers = await Peers.start(cluster, random.choice([3, 3, 5]))

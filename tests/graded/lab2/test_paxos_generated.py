@@ -81,7 +81,7 @@ class PeersPlayer(ReplicaPlayer):
 async def test_generated(cluster: Cluster) -> None:
     """Generated scenarios for Paxos peers.
 
-    Faults of links last while peers propose, forget, die and restart. Catches: mistakes that need several events in a
+    Faults of links last while peers propose, forget, die and restart. Looks for: mistakes that need several events in a
     certain order.
     """
     await PeersPlayer(cluster).play()

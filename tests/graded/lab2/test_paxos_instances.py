@@ -6,7 +6,7 @@ from paxos_ballots import announced_ballot, isolated_peers
 from paxos_helpers import A_WHILE, MEGABYTE, READ_WITHIN, SENT_WITHIN, Peers, leak_limits, part, slack
 
 from common.protocol import Pending
-from labs.testing import Cluster, Faults, graded, live_memory, random_text, until_freed
+from labs.testing import Cluster, Faults, catches, graded, live_memory, random_text, until_freed
 
 SUITE = "paxos"
 
@@ -32,12 +32,13 @@ async def test_max(cluster: Cluster) -> None:
 
     At first no peer knows an instance. Then three instances are decided and forgotten at once. Then px-2 is cut off and
     proposes, and px-1 accepts a value of px-0. A second group gets Status() and Done() for unused instances, and py-2
-    hears of an instance only when it is decided. Catches: a Max() that is 0 at the start, or that Status() or Done()
+    hears of an instance only when it is decided. Looks for: a Max() that is 0 at the start, or that Status() or Done()
     raises; a Max() that ignores forgotten or undecided instances, or those of other proposers.
     """
     peers = await Peers.start(cluster, 3)
-    for number in range(3):
-        await peers.expect_max(number, -1, "nothing has been proposed yet")
+    with catches(wrong="a Max() that is not -1 at the start."):
+        for number in range(3):
+            await peers.expect_max(number, -1, "nothing has been proposed yet")
     await peers.finish_everywhere(2)
     for number in range(3):
         await peers.propose(number, number, "z")
@@ -50,8 +51,9 @@ async def test_max(cluster: Cluster) -> None:
     cluster.tap("px-1", Faults(delay=0.1))  # so that px-1 learns the decision later than px-0
     await peers.propose(0, 7, "x")
     await peers.until_decided(7, ["px-0"])
-    await peers.expect_max(1, 7, "px-0 has decided instance 7, and could reach no other voter")
-    await peers.expect_max(2, 5, "instance 5 was proposed there, although it is not decided")
+    with catches(wrong="a Max() that ignores undecided instances, or those of other proposers."):
+        await peers.expect_max(1, 7, "px-0 has decided instance 7, and could reach no other voter")
+        await peers.expect_max(2, 5, "instance 5 was proposed there, although it is not decided")
     await check_what_raises_max(await isolated_peers(cluster, "py", 3))
 
 
@@ -78,9 +80,7 @@ async def test_forgetting_with_gaps(cluster: Cluster) -> None:
 
     The peers take turns to propose values of five or more megabytes in all, in every seventh instance. After each
     decision, all call Done(). Then px-2 proposes as many values again, but all peers are done with each instance before
-    they know its decision. In real processes, a leak of this size counts only for Python on Linux. Catches: a peer that
-    stops freeing memory, or crashes, at an instance that it has never heard of; a peer that frees only decided
-    instances.
+    they know its decision. In real processes, a leak of this size counts only for Python on Linux.
     """
     peers = await Peers.start(cluster, 3)
     megabytes, allowed = await leak_limits(cluster, "px-0", 5, slack(cluster))
@@ -92,7 +92,8 @@ async def test_forgetting_with_gaps(cluster: Cluster) -> None:
         await peers.finish_everywhere(seq)
     await peers.forget(7 * count)
     since = f"{count} values of {size:,} bytes were decided"
-    await until_freed(cluster, before, allowed, since, "Done() was called for all of them at every peer")
+    with catches(wrong="a peer that stops freeing memory at an instance that it has never heard of."):
+        await until_freed(cluster, before, allowed, since, "Done() was called for all of them at every peer")
 
     first = 7 * count + 7
     undecided = range(first, first + 7 * count, 7)
@@ -105,4 +106,5 @@ async def test_forgetting_with_gaps(cluster: Cluster) -> None:
         await abandon_proposal(peers, seq, random_text(cluster, size))
     await peers.forget(last + 3)
     since = f"px-2 proposed {count} more values of {size:,} bytes"
-    await until_freed(cluster, before, allowed, since, "instances below Min() must be freed, also undecided ones")
+    with catches(wrong="a peer that frees only decided instances."):
+        await until_freed(cluster, before, allowed, since, "instances below Min() must be freed, also undecided ones")

@@ -17,7 +17,7 @@ async def test_decision_survives(cluster: Cluster) -> None:
     """A decision survives the loss of any one peer.
 
     Each of three peers in turn gets a value decided, and is cut off a moment later. Another peer proposes a different
-    value in the same instance, and then gets a new instance decided. Catches: decisions that only one peer knows; one
+    value in the same instance, and then gets a new instance decided. Looks for: decisions that only one peer knows; one
     peer that decides for all.
     """
     peers = await Peers.start(cluster, 3)
@@ -39,8 +39,8 @@ async def test_proposer_is_cut_off(cluster: Cluster) -> None:
     """A decision holds although its proposer could not announce it.
 
     A proposer is cut off as soon as it reports a decision. Another peer proposes in the same instance. The first one
-    can decide nothing more until it is back. Catches: a value that is reported as decided before a majority has stored
-    it; a proposer that skips phase 1, or ignores the values in the promises.
+    can decide nothing more until it is back. Looks for: a value that is reported as decided before a majority has
+    stored it; a proposer that skips phase 1, or ignores the values in the promises.
     """
     peers = await Peers.start(cluster, 3)
     await peers.scenarios().leader_is_cut_off()
@@ -98,8 +98,9 @@ async def test_late_accepts(cluster: Cluster) -> None:
 
     The Accepts of one proposer are held back. A second proposer decides the same instance, and is cut off before it can
     announce that. Then the old Accepts arrive. In a second group, only py-0 accepts its own value. Three other peers
-    decide, and py-0 and py-1 get only the announcement. Then the Accept of py-0 reaches py-1. Catches: an acceptor that
-    accepts a lower ballot than it has promised; a peer that does not keep the decision apart from its accepted value.
+    decide, and py-0 and py-1 get only the announcement. Then the Accept of py-0 reaches py-1. Looks for: an acceptor
+    that accepts a lower ballot than it has promised; a peer that does not keep the decision apart from its accepted
+    value.
     """
     peers = await Peers.start(cluster, 3)
     await peers.scenarios().old_leader()

@@ -12,7 +12,7 @@ from majority_scenarios import deliver_round
 from paxos_ballots import BALLOT_WITHIN, arrive_late, ballot, isolated_peers
 from paxos_helpers import READ_WITHIN, SENT_WITHIN, Peers, hand_over, part, sent
 
-from labs.testing import Cluster, NotInTime, graded
+from labs.testing import Cluster, NotInTime, catches, graded
 
 SUITE = "paxos"
 
@@ -30,15 +30,18 @@ async def test_minority_of_promises(cluster: Cluster) -> None:
     """A minority of promises is not enough.
 
     px-0 has decided with the votes of px-1 and px-2, but has not told them yet. The Prepare of px-4 reaches only px-3,
-    so px-4 gets two promises: from px-3 and from itself. Then px-4 can reach px-1 and px-2 again. Catches: a proposer
-    that continues with two of five promises. Such a proposer can get a majority for another value.
+    so px-4 gets two promises: from px-3 and from itself. Then px-4 can reach px-1 and px-2 again.
     """
     peers = await isolated_peers(cluster)
     await ballot(peers, 0, 0, "old", promises="12", votes="12")
-    await ballot(peers, 4, 0, "new", promises="3", votes="123")
-    peers.part("0", "1234")
-    await peers.until_decided(0, among=peers.names[1:])
-    await agree_at_last(peers, 0)
+    with catches(
+        wrong="a proposer that continues with two of five promises. Such a proposer can get a majority for another "
+        "value."
+    ):
+        await ballot(peers, 4, 0, "new", promises="3", votes="123")
+        peers.part("0", "1234")
+        await peers.until_decided(0, among=peers.names[1:])
+        await agree_at_last(peers, 0)
 
 
 async def two_accepted_values(peers: Peers, old: int, witness: int) -> None:
@@ -72,11 +75,14 @@ async def test_highest_accepted_value_wins(cluster: Cluster) -> None:
     decide the empty string. After that, px-1 and px-2 are cut off. So px-4 learns about the older value from px-0, and
     then about the newer one from px-3. A second group, py-0 to py-4, does the same in the opposite order: py-0 reports
     the newer value, and then py-1 the older one. In instance 1, two peers have an older value, and only one has the
-    newer one that was decided. Catches: a proposer that adopts the first, the last or the most common accepted value,
-    without comparing the ballots; a proposer that treats the empty string as no value.
+    newer one that was decided.
     """
     peers, mirrored = await isolated_peers(cluster), await isolated_peers(cluster, "py")
-    await cluster.gather(two_accepted_values(peers, 0, 3), two_accepted_values(mirrored, 1, 0))
+    with catches(
+        wrong="a proposer that does not adopt the accepted value with the highest ballot, or takes the empty string "
+        "for no value."
+    ):
+        await cluster.gather(two_accepted_values(peers, 0, 3), two_accepted_values(mirrored, 1, 0))
 
     peers.part(*"01234")
     await ballot(peers, 0, 1, "old", promises="12", votes="1")
@@ -113,8 +119,8 @@ async def test_ballots_in_a_row(cluster: Cluster) -> None:
 
     The first ballot leaves one value at two of five peers, and the second leaves another value at others. The third
     proposes the first value again. Then a majority without the last proposer finishes the instance. Three groups of
-    peers each play such an order. Catches: an acceptor that keeps the old ballot when it accepts a value again, or the
-    old value under a new ballot; a value that counts as decided because a majority has it under different ballots.
+    peers each play such an order. Catches: an acceptor that pairs a value with the wrong ballot; a value that counts as
+    decided with votes from different ballots.
     """
 
     async def play(peers: Peers, ballots: list[Ballot], majority: str) -> None:
@@ -136,17 +142,19 @@ async def test_accepting_is_promising(cluster: Cluster) -> None:
 
     The Accept from px-0 to px-1 takes a long time. Meanwhile px-4 gets promises from px-2 and px-3, and then decides
     with the votes of px-1 and px-3. px-1 has never received a Prepare from px-4. Then the old Accept reaches px-1.
-    Catches: an acceptor that remembers the ballots of Prepares but not of Accepts, so that an older value replaces the
-    decided one.
     """
     peers = await isolated_peers(cluster)
     late = await ballot(peers, 0, 0, "old", promises="1234", late="1")
     await ballot(peers, 4, 0, "new", promises="23", votes="13")
     await arrive_late(cluster, late)
     peers.part("012", "3", "4")
-    await peers.propose(2, 0, "newest")
-    await peers.until_decided(0, among=["px-2"])
-    await agree_at_last(peers, 0)
+    with catches(
+        wrong="an acceptor that remembers the ballots of Prepares but not of Accepts, so that an older value replaces"
+        " the decided one."
+    ):
+        await peers.propose(2, 0, "newest")
+        await peers.until_decided(0, among=["px-2"])
+        await agree_at_last(peers, 0)
 
 
 @graded(part="A+", points=1, within=60.0, rules="A8", symptom="wrong")
@@ -155,7 +163,7 @@ async def test_late_promise(cluster: Cluster) -> None:
 
     px-3 refuses the first ballot of px-0, so px-0 sends a Prepare with a higher ballot. Then the first Prepare arrives
     at px-1, which promises the lower ballot. Later px-4 decides with the votes of px-1 and px-2, which have not
-    received the higher ballot. Catches: a proposer that counts promises for other ballots than the current one.
+    received the higher ballot.
     """
     peers = await Peers.start(cluster, 5)
     for src, dst in ((0, 1), (4, 1), (4, 2)):
@@ -176,16 +184,17 @@ async def test_late_promise(cluster: Cluster) -> None:
     cluster.cut("px-4", "px-3")
     # The announcement of px-4 stays held. Otherwise px-1 could answer the Accept of px-0 with the decision.
     end = cluster.now() + SENT_WITHIN * cluster.patience
-    while not await peers.knowing(0, ["px-4"]) and cluster.now() < end:
-        await deliver_round(cluster, "px-4", ["px-1", "px-2"])
-        await cluster.sleep(READ_WITHIN)
-    cluster.release("px-0", "px-1")
-    with suppress(NotInTime):
-        await peers.until_decided(0, among=["px-0"], within=SENT_WITHIN)
-    for name in ("px-1", "px-2"):
-        cluster.release("px-4", name)
-    part(cluster, "01234")
-    await peers.until_decided(0)
+    with catches(wrong="a proposer that counts promises for other ballots than the current one."):
+        while not await peers.knowing(0, ["px-4"]) and cluster.now() < end:
+            await deliver_round(cluster, "px-4", ["px-1", "px-2"])
+            await cluster.sleep(READ_WITHIN)
+        cluster.release("px-0", "px-1")
+        with suppress(NotInTime):
+            await peers.until_decided(0, among=["px-0"], within=SENT_WITHIN)
+        for name in ("px-1", "px-2"):
+            cluster.release("px-4", name)
+        part(cluster, "01234")
+        await peers.until_decided(0)
 
 
 @graded(part="A+", points=1, within=60.0, rules="A8", symptom="wrong")
@@ -194,7 +203,7 @@ async def test_late_vote(cluster: Cluster) -> None:
 
     px-0 sends px-1 an Accept for "old", which is delayed. Meanwhile px-3 proposes "new" with a higher ballot, but only
     px-3 itself accepts it. Then px-0 learns about "new" and proposes it again. Only px-0 and px-3 accept this proposal.
-    Then px-1 accepts "old". Catches: a proposer that counts votes for other ballots than the current one.
+    Then px-1 accepts "old".
     """
     peers = await Peers.start(cluster, 5)
     for src, dst in ((0, 1), (0, 2), (0, 3), (3, 2), (3, 4)):
@@ -218,12 +227,13 @@ async def test_late_vote(cluster: Cluster) -> None:
     for _ in range(waiting + 1):
         await replies.next(SENT_WITHIN)
     await hand_over(cluster, "px-0", "px-1")  # the delayed Accept for "old"
-    await peers.knowing(0)
-    for name in ("px-0", "px-3"):
-        await cluster.kill(name)
-    peers.part("124")
-    await peers.propose(4, 0, "last")
-    await peers.until_decided(0)
+    with catches(wrong="a proposer that counts votes for other ballots than the current one."):
+        await peers.knowing(0)
+        for name in ("px-0", "px-3"):
+            await cluster.kill(name)
+        peers.part("124")
+        await peers.propose(4, 0, "last")
+        await peers.until_decided(0)
 
 
 @graded(part="A+", points=1, within=60.0, rules="A1 B6", symptom="wrong")
@@ -231,7 +241,7 @@ async def test_number_of_a_former_life(cluster: Cluster) -> None:
     """A peer that restarted never uses a ballot again.
 
     px-1 accepts a value that px-0 proposes. Then px-0 restarts and proposes another value, which px-2, px-3 and px-4
-    accept. Catches: two values with the same ballot, so that no peer can tell which one is newer.
+    accept.
     """
     peers = await isolated_peers(cluster)
     await ballot(peers, 0, 0, "old", promises="12", votes="1")
@@ -239,8 +249,9 @@ async def test_number_of_a_former_life(cluster: Cluster) -> None:
     await ballot(peers, 0, 0, "new", promises="234", votes="234")
     await cluster.kill("px-0")
     part(cluster, "123", "4")
-    await peers.propose(1, 0, "last")
-    await peers.until_decided(0, among=["px-1"])
+    with catches(wrong="a restarted peer that uses a ballot again, for another value."):
+        await peers.propose(1, 0, "last")
+        await peers.until_decided(0, among=["px-1"])
 
 
 @graded(part="A+", points=0.5, within=60.0, rules="B6", symptom="wrong")
@@ -249,7 +260,7 @@ async def test_promise_of_a_former_life(cluster: Cluster) -> None:
 
     px-0 lacks one vote, and its Accept to px-2 is late. Meanwhile px-2, px-3 and px-4 decide another value. Then px-2
     restarts, and the Accept arrives. In a second group, py-2 votes for a decision, restarts, and gets the Prepare of a
-    peer that has missed it. Catches: a restarted peer that refuses only each Prepare, or only each Accept.
+    peer that has missed it. Catches: a restarted peer that still answers a Prepare or an Accept with a vote.
     """
     first, second = await isolated_peers(cluster), await isolated_peers(cluster, "py")
     await cluster.gather(accept_after_restart(first), prepare_after_restart(second))

@@ -42,6 +42,13 @@ class Agreement(Stage):
             "the_caller_is_cut_off_for_ten_seconds": "A5 A9",
         }
     )
+    episode_symptoms = MappingProxyType(
+        {
+            **dict.fromkeys(episode_rules, "wrong"),
+            "ten_seconds_pass": "",
+            "the_caller_is_cut_off_for_ten_seconds": "",
+        }
+    )
 
     def __init__(self, peers: Peers) -> None:
         super().__init__(peers.cluster)
@@ -305,9 +312,9 @@ class Agreement(Stage):
 async def test_sweep_of_three_peers(cluster: Cluster) -> None:
     """Each step of an agreement of three peers may be stopped while the others go on.
 
-    px-2 got the last instance decided, and px-0 proposes in the next one. Meanwhile, a peer may also restart. Catches:
-    a message from an old ballot that changes what an acceptor remembers; a proposer that counts a reply which is out of
-    date; a peer that votes although it has lost its memory.
+    px-2 got the last instance decided, and px-0 proposes in the next one. Meanwhile, a peer may also restart. Looks
+    for: a message from an old ballot that changes what an acceptor remembers; a proposer that counts a reply which is
+    out of date; a peer that votes although it has lost its memory.
     """
     stage = await Agreement.start(cluster, 3, first=2)
     restarts = stage.a_rival_decides_and_its_voter_restarts, stage.the_proposer_restarts
@@ -319,7 +326,7 @@ async def test_sweep_of_three_peers(cluster: Cluster) -> None:
 async def test_sweep_of_five_peers(cluster: Cluster) -> None:
     """Each step of an agreement of five peers may be stopped while the others go on.
 
-    px-0 got the last instance decided, and proposes in the next one. Catches: a majority that is counted wrongly; a
+    px-0 got the last instance decided, and proposes in the next one. Looks for: a majority that is counted wrongly; a
     proposer that relies on old promises after another peer has taken over; a late message that brings back a forgotten
     instance.
     """
@@ -332,7 +339,7 @@ async def test_sweep_of_five_peers(cluster: Cluster) -> None:
 async def test_sweep_with_a_long_wait(cluster: Cluster) -> None:
     """Each step of an agreement may be stopped for ten seconds.
 
-    Only px-0 proposes. Afterwards, all three peers must learn the decision without another Start. Catches: a proposer
+    Only px-0 proposes. Afterwards, all three peers must learn the decision without another Start. Looks for: a proposer
     that gives up after some tries, or that stops announcing its decision.
     """
     stage = await Agreement.start(cluster, 3, first=2)

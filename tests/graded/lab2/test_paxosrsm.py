@@ -28,6 +28,7 @@ from labs.testing import (
     NotInTime,
     Storm,
     about,
+    catches,
     expect_dead,
     expect_equal,
     graded,
@@ -47,7 +48,7 @@ SUITE = "paxosrsm"
 async def test_places(cluster: Cluster) -> None:
     """Submit returns the index of the operation, once everything up to it is applied there.
 
-    Fifteen operations are submitted to random replicas, one after the other. Catches: an operation that is lost,
+    Fifteen operations are submitted to random replicas, one after the other. Looks for: an operation that is lost,
     applied twice, or applied by only one replica; an internal empty operation in the list; a replica that answers too
     early.
     """
@@ -66,7 +67,7 @@ async def test_places(cluster: Cluster) -> None:
 async def test_many_at_all_replicas(cluster: Cluster) -> None:
     """Many operations at the same time, at one replica and then at all.
 
-    When all five replicas get operations, they compete for each instance. Catches: an operation that is lost because
+    When all five replicas get operations, they compete for each instance. Looks for: an operation that is lost because
     another one was decided in its instance; a replica that mistakes another replica's operation for its own, or skips
     it.
     """
@@ -82,12 +83,15 @@ async def test_equal_operations(cluster: Cluster) -> None:
     """An operation may be any text of any length, and identical ones are all applied.
 
     The same string is submitted five times at once to each of three replicas. Then some unusual strings follow.
-    Catches: a replica that recognises its own operation by the text, although another replica may have submitted the
-    same text; a replica that ignores the empty string; messages that are built by joining strings, so that special
+    Also looks for: a replica that ignores the empty string; messages that are built by joining strings, so that special
     characters break them.
     """
     replicas = await Replicas.start(cluster, 3)
-    await replicas.answer_all(0, 1, 2, count=5, what="same")
+    with catches(
+        wrong="a replica that recognises its own operation by the text, although another replica may have submitted "
+        "the same text."
+    ):
+        await replicas.answer_all(0, 1, 2, count=5, what="same")
     operations = ["same", "", "a\nb\r\n\0", '"ключ" = {日本 🦜}', "null", "0123456789" * 100_000, ""]
     for turn, operation in enumerate(operations):
         await replicas.answer(turn % 3, operation)
@@ -98,7 +102,7 @@ async def test_equal_operations(cluster: Cluster) -> None:
 async def test_unreliable(cluster: Cluster) -> None:
     """Many operations, unreliable RPC.
 
-    Three replicas get operations while requests and replies get lost. Catches: an operation that is proposed again
+    Three replicas get operations while requests and replies get lost. Looks for: an operation that is proposed again
     because a reply was lost, and is then applied twice.
     """
     replicas = await Replicas.start(cluster, 3)
@@ -113,7 +117,7 @@ async def test_unreliable(cluster: Cluster) -> None:
 async def test_evil(cluster: Cluster) -> None:
     """Many operations; lost, doubled and reordered messages.
 
-    Five replicas get operations at the same time. Catches: a replica that mistakes an old proposal for a new one; a
+    Five replicas get operations at the same time. Looks for: a replica that mistakes an old proposal for a new one; a
     replica that applies decisions in the order of their arrival.
     """
     replicas = await Replicas.start(cluster, 5)
@@ -131,37 +135,38 @@ async def test_evil(cluster: Cluster) -> None:
 async def test_minority_waits(cluster: Cluster) -> None:
     """Operations submitted to a minority wait for a majority, and are applied once.
 
-    Two of five replicas are cut off and get an operation each. Catches: an operation that is answered without a
-    majority, or that is dropped or applied twice when the partition ends.
+    Two of five replicas are cut off and get an operation each.
     """
     replicas = await Replicas.start(cluster, 5)
     await replicas.answer(0, "first")
     replicas.part("01", "234")
     waiting = [cluster.spawn(replicas.submit(number, f"waiting at rsm-{number}")) for number in (0, 1)]
-    for task in waiting:
-        await replicas.unanswered(task, "rsm-0 and rsm-1 reach only each other, and two of five are no majority")
+    with catches(wrong="an operation that is answered without a majority."):
+        for task in waiting:
+            await replicas.unanswered(task, "rsm-0 and rsm-1 reach only each other, and two of five are no majority")
     for number in (2, 3, 4):
         await replicas.answer(number, f"meanwhile at rsm-{number}")
     replicas.part("01234")
-    for task in waiting:
-        await replicas.finish(task, "an operation that waited in a minority, after the partition had ended")
+    with catches(hang="an operation that is dropped while its replica is in a minority."):
+        for task in waiting:
+            await replicas.finish(task, "an operation that waited in a minority, after the partition had ended")
     await replicas.expect_count(6)
 
 
-@graded(part="B+", points=1.5, within=60.0, rules="A8 B9", symptom="wrong")
+@graded(part="B+", points=1.5, within=60.0, rules="B9 A8", symptom="wrong")
 async def test_two_halves_wait(cluster: Cluster) -> None:
     """Half of the replicas are no majority.
 
     Four replicas are split into two halves, and each half gets an operation. Both must wait until the partition ends.
-    Catches: a majority that is rounded the wrong way, so that each half makes its own list.
     """
     replicas = await Replicas.start(cluster, 4)
     await replicas.answer(0, "first")
     replicas.part("01", "23")
     waiting = [cluster.spawn(replicas.submit(number, f"waiting at rsm-{number}")) for number in (0, 2)]
     await cluster.sleep(A_WHILE)
-    for task in waiting:
-        await replicas.unanswered(task, "two of four replicas are no majority", within=0.0)
+    with catches(wrong="a majority that is rounded the wrong way, so that each half makes its own list."):
+        for task in waiting:
+            await replicas.unanswered(task, "two of four replicas are no majority", within=0.0)
     replicas.part("0123")
     for task in waiting:
         await replicas.finish(task, "an operation that waited in one half, after the partition had ended")
@@ -199,15 +204,14 @@ async def leave_refused_proposal(cluster: Cluster, replicas: Replicas) -> list[a
     return waiting
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="A13 B2", symptom="hang")
+@graded(part="B+", points=0.5, within=90.0, rules="B2 A13", symptom="hang")
 async def test_holes_are_filled(cluster: Cluster) -> None:
     """Instances without a decision do not block later ones.
 
     rsm-0 gets two operations. Its messages about the first are lost, those about the second arrive, and then it is cut
     off. Next, rsm-1 outbids rsm-0, and both are cut off before another replica has accepted a value. After that, three
     times, while many messages get lost, rsm-0 and rsm-1 get many operations, and are cut off before all of these are
-    decided. Each time, some instances may stay undecided, and the other three replicas must decide them. Catches: a
-    replica that waits for an instance in which nobody proposes any more.
+    decided. Each time, some instances may stay undecided, and the other three replicas must decide them.
     """
     replicas = await Replicas.start(cluster, 5)
     replicas.part("023", "1", "4")  # so that rsm-0 needs the vote of rsm-2
@@ -219,12 +223,13 @@ async def test_holes_are_filled(cluster: Cluster) -> None:
         waiting.append(cluster.spawn(replicas.submit(0, operation)))
         await cluster.sleep(A_WHILE / 10)
     replicas.part("01", "234")
-    await replicas.answer(2, "after the hole")
-    replicas.part("01234")
-    for task in waiting:
-        await replicas.finish(task, "an operation that waited in a minority, after the partition had ended")
-    waiting = await leave_refused_proposal(cluster, replicas)
-    await replicas.answer(2, "after the refusal")
+    with catches(hang="a replica that waits for an instance in which nobody proposes any more."):
+        await replicas.answer(2, "after the hole")
+        replicas.part("01234")
+        for task in waiting:
+            await replicas.finish(task, "an operation that waited in a minority, after the partition had ended")
+        waiting = await leave_refused_proposal(cluster, replicas)
+        await replicas.answer(2, "after the refusal")
     replicas.part("01234")
     for task in waiting:
         await replicas.finish(task, "an operation that waited in a minority, after the partition had ended")
@@ -259,8 +264,6 @@ async def test_lagging_replica_catches_up(cluster: Cluster) -> None:
     """A replica that was cut off catches up by itself.
 
     rsm-2 is cut off and misses three hundred operations. When it is connected again, no replica gets new operations.
-    Catches: a replica that catches up only when it gets an operation; a replica that pauses before each missed
-    instance.
     """
     replicas = await Replicas.start(cluster, 3)
     replicas.part("01", "2")
@@ -268,7 +271,11 @@ async def test_lagging_replica_catches_up(cluster: Cluster) -> None:
         await replicas.answer_all(0, 1, count=10)
     await replicas.until_same(["rsm-0", "rsm-1"])
     replicas.part("012")
-    await replicas.until_same()
+    with catches(
+        hang="a replica that catches up only when it gets an operation; a replica that pauses before each missed "
+        "instance."
+    ):
+        await replicas.until_same()
 
 
 @graded(part="B+", points=0.5, within=90.0, rules="B4", symptom="hang")
@@ -276,19 +283,20 @@ async def test_catches_up_from_whoever_knows(cluster: Cluster) -> None:
     """A replica can catch up from any other replica.
 
     One of three replicas misses five operations and can then reach only the second replica. Later it misses sixty more
-    operations and can reach only the third. No new operations are submitted while it catches up. Catches: a replica
-    that always asks the same other replica; a replica that learns a decision only from the replica that proposed it; a
-    replica that pauses before it asks for each missed instance.
+    operations and can reach only the third. No new operations are submitted while it catches up.
     """
     replicas = await Replicas.start(cluster, 3)
     away, one, other = cluster.random.sample(range(3), 3)
-    for turn, (source, proposer, count) in enumerate([(one, other, 5), (other, one, 60)]):
-        replicas.part(f"{one}{other}", f"{away}")
-        for number in range(count):
-            await replicas.answer(proposer, f"{turn} {number}")
-        await replicas.until_same([f"rsm-{one}", f"rsm-{other}"])
-        replicas.part(f"{away}{source}", f"{proposer}")
-        await replicas.until_same([f"rsm-{away}", f"rsm-{source}"])
+    with catches(
+        hang="a replica that does not ask each of the others for missed decisions, or that pauses before each one."
+    ):
+        for turn, (source, proposer, count) in enumerate([(one, other, 5), (other, one, 60)]):
+            replicas.part(f"{one}{other}", f"{away}")
+            for number in range(count):
+                await replicas.answer(proposer, f"{turn} {number}")
+            await replicas.until_same([f"rsm-{one}", f"rsm-{other}"])
+            replicas.part(f"{away}{source}", f"{proposer}")
+            await replicas.until_same([f"rsm-{away}", f"rsm-{source}"])
 
 
 @graded(part="B+", points=1, within=90.0, rules="B1 B2")
@@ -297,8 +305,7 @@ async def test_submits_during_catch_up(cluster: Cluster) -> None:
 
     rsm-2 is cut off while ten operations wait at it, and misses eighty others. Then only rsm-1 can call it, and
     proposes two more. So rsm-2 hears of new instances before it can ask for the old ones. When it is connected again,
-    it gets twenty more operations. Catches: an operation that waits forever because its instance was decided, or even
-    forgotten, before the replica looked at it; a replica that calls Done() for instances that it has not applied.
+    it gets twenty more operations. Also looks for: a replica that calls Done() for instances that it has not applied.
     """
     replicas = await Replicas.start(cluster, 3)
     replicas.part("01", "2")
@@ -313,9 +320,13 @@ async def test_submits_during_catch_up(cluster: Cluster) -> None:
         await cluster.sleep(0.05)  # rsm-1 announces the decision
     replicas.part("012")
     waiting += [cluster.spawn(replicas.submit(2, f"late {turn}")) for turn in range(20)]
-    await replicas.answer_all(0, 1, count=5)
-    for task in waiting:
-        await replicas.finish(task, "an operation submitted to rsm-1 or rsm-2, after the partition had ended")
+    with catches(
+        hang="an operation that waits forever because its instance was decided, or even forgotten, before the replica"
+        " looked at it."
+    ):
+        await replicas.answer_all(0, 1, count=5)
+        for task in waiting:
+            await replicas.finish(task, "an operation submitted to rsm-1 or rsm-2, after the partition had ended")
     await replicas.expect_count(122)
 
 
@@ -327,8 +338,8 @@ async def test_replicas_die(cluster: Cluster) -> None:
     """When a replica dies, all answered operations survive.
 
     First rsm-0 is killed while all five replicas are busy. Operations that it had not answered may be applied once, or
-    not at all. Later the leader, if there is one, is killed as soon as an operation is answered. Catches: an operation
-    that was answered and is then lost; a replica that waits for a dead replica.
+    not at all. Later the leader, if there is one, is killed as soon as an operation is answered. Looks for: an
+    operation that was answered and is then lost; a replica that waits for a dead replica.
     """
     replicas = await Replicas.start(cluster, 5)
     doomed = [cluster.spawn(try_to_submit(replicas, 0, f"doomed {turn} at rsm-0")) for turn in range(10)]
@@ -357,11 +368,11 @@ async def try_to_submit(replicas: Replicas, number: int, operation: str) -> None
         await expect_dead(replicas.cluster, replicas.names[number], f"Submit({shown(operation)})")
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="A8 A13 B10")
+@graded(part="B+", points=0.5, within=90.0, rules="B10 A8 A13")
 async def test_replica_sleeps(cluster: Cluster) -> None:
     """A paused replica does not hold up the others.
 
-    rsm-0 is paused (SIGSTOP) for more than a second while it works on ten operations. Catches: replicas that wait for
+    rsm-0 is paused (SIGSTOP) for more than a second while it works on ten operations. Looks for: replicas that wait for
     rsm-0; a replica that ignores the decisions that were made during its pause.
     """
     replicas = await Replicas.start(cluster, 3)
@@ -383,9 +394,7 @@ async def test_lost_memory(cluster: Cluster) -> None:
     """A replica that lost its memory does no harm.
 
     rsm-0 and rsm-2 apply operations while rsm-1 is cut off. Then rsm-2 restarts without memory, and rsm-0 is cut off.
-    In the end, rsm-2 gets late copies of the last requests of its former life. Catches: a replica that votes again in
-    an instance where it may have voted before its restart; a replica that starts a new list, or skips forgotten
-    instances.
+    In the end, rsm-2 gets late copies of the last requests of its former life.
     """
     replicas = await Replicas.start(cluster, 3)
     await replicas.answer_all(0, 1, 2, count=3)
@@ -399,16 +408,17 @@ async def test_lost_memory(cluster: Cluster) -> None:
     await cluster.restart("rsm-2")
     replicas.killed.add("rsm-2")
     waiting = cluster.spawn(replicas.submit(1, "waiting"))
-    await cluster.finishes(waiting, 2 * A_WHILE)
-    for name in replicas.names:
-        await replicas.applied(name)
-    replicas.part("012")
-    await replicas.finish(waiting, "an operation submitted to rsm-1, after the partition had ended")
-    await replicas.answer(0, "at last")
-    await replicas.flush(["rsm-0", "rsm-1"])
-    last_requests.repeat()  # they include the oldest decision that is not forgotten
-    await cluster.sleep(A_WHILE / 4)  # the new decisions can reach rsm-2
-    await replicas.applied("rsm-2")
+    with catches(wrong="a replica that votes after its restart, starts a new list, or skips forgotten instances."):
+        await cluster.finishes(waiting, 2 * A_WHILE)
+        for name in replicas.names:
+            await replicas.applied(name)
+        replicas.part("012")
+        await replicas.finish(waiting, "an operation submitted to rsm-1, after the partition had ended")
+        await replicas.answer(0, "at last")
+        await replicas.flush(["rsm-0", "rsm-1"])
+        last_requests.repeat()  # they include the oldest decision that is not forgotten
+        await cluster.sleep(A_WHILE / 4)  # the new decisions can reach rsm-2
+        await replicas.applied("rsm-2")
 
 
 @graded(part="B+", points=0.5, within=150.0, rules="B5", symptom="wrong")
@@ -416,7 +426,6 @@ async def test_memory(cluster: Cluster) -> None:
     """Each replica keeps an applied operation only once.
 
     The replicas apply many operations of a megabyte. Each replica may store them in its list, and nowhere else.
-    Catches: a replica that never calls Done(), so that Paxos keeps all instances; a second log.
     """
     # A real process keeps some freed memory, so a leak is visible only after many operations.
     count = 10 if cluster.world == "sim" else 40
@@ -428,13 +437,14 @@ async def test_memory(cluster: Cluster) -> None:
     for turn in range(6):  # each replica applies everything, and then tells the others that it is done
         await replicas.answer(turn % 3, "short")
     allowed = (count + 3 if cluster.world == "sim" else count + 30) * MEGABYTE
-    await until_freed(
-        cluster,
-        before,
-        allowed,
-        f"it applied {count} operations of {MEGABYTE:,} bytes",
-        "it needs to keep each of them only once",
-    )
+    with catches(wrong="a replica that never calls Done(), so that Paxos keeps all instances; a second log."):
+        await until_freed(
+            cluster,
+            before,
+            allowed,
+            f"it applied {count} operations of {MEGABYTE:,} bytes",
+            "it needs to keep each of them only once",
+        )
 
 
 # --- long operations, and the number of calls ------------------------------------------------------------------------
@@ -444,14 +454,16 @@ async def test_memory(cluster: Cluster) -> None:
 async def test_many_long_operations(cluster: Cluster) -> None:
     """Many long operations at the same time are all applied.
 
-    One replica gets twelve operations of a megabyte at once. Catches: a replica that puts all waiting operations into
-    one message, which is then too long or incomplete.
+    One replica gets twelve operations of a megabyte at once.
     """
     replicas = await Replicas.start(cluster, 3)
     number = cluster.random.randrange(3)
     tasks = [cluster.spawn(replicas.submit(number, f"{turn} " + "x" * MEGABYTE)) for turn in range(12)]
-    for task in tasks:
-        await replicas.finish(task, "one of twelve operations of a megabyte", within=3 * ANSWER_WITHIN)
+    with catches(
+        hang="a replica that puts all waiting operations into one message, which is then too long or incomplete."
+    ):
+        for task in tasks:
+            await replicas.finish(task, "one of twelve operations of a megabyte", within=3 * ANSWER_WITHIN)
     await replicas.expect_count(12)
 
 
@@ -499,8 +511,7 @@ async def expect_pauses(cluster: Cluster, reachable: set[str], seconds: float) -
 async def test_rest(cluster: Cluster) -> None:
     """Idle replicas make few calls, even when one of them cannot be reached.
 
-    A replica must also answer GetApplied without calling the others. Catches: a replica that calls the others again and
-    again without a pause, or before it answers GetApplied.
+    A replica must also answer GetApplied without calling the others.
     """
     most = 600  # a no-op every 10 ms needs three calls to each replica, and more if it loses
     replicas = await Replicas.start(cluster, 3)
@@ -510,30 +521,33 @@ async def test_rest(cluster: Cluster) -> None:
         cluster.tap(name)
     away = cluster.random.choice(replicas.names)
     reachable = set(replicas.names)
-    for what in ("all of them were reachable", f"{away} could not be reached"):
-        before, began = sum(map(cluster.calls, replicas.names)), cluster.now()
-        await expect_pauses(cluster, reachable, 2 * A_WHILE)
-        calls, seconds = sum(map(cluster.calls, replicas.names)) - before, cluster.now() - began
-        if calls > 6 * most * seconds:
-            with about(servers=replicas.names):
-                raise AssertionError(
-                    f"three idle replicas called each other {calls} times in {seconds:.1f} s while {what}, "
-                    f"expected at most {most} calls a second from each to each"
-                )
-        before, began = sum(map(cluster.calls, replicas.names)), cluster.now()
-        for _ in range(LOOKS):
-            for name in replicas.names:
-                await replicas.applied(name)
-        more = sum(map(cluster.calls, replicas.names)) - before
-        if more > LOOKS + 2 * calls / seconds * (cluster.now() - began):
-            with about(servers=replicas.names):
-                raise AssertionError(
-                    f"the replicas called each other {more} times during {3 * LOOKS} requests GetApplied, "
-                    f"expected no more than when they are idle: GetApplied must ask nobody"
-                )
-        cluster.tap(away, Faults(request_lost=1.0))
-        reachable.discard(away)
-        await replicas.answer((replicas.names.index(away) + 1) % 3, f"after {what}")
+    with catches(
+        wrong="a replica that calls the others again and again without a pause, or before it answers GetApplied."
+    ):
+        for what in ("all of them were reachable", f"{away} could not be reached"):
+            before, began = sum(map(cluster.calls, replicas.names)), cluster.now()
+            await expect_pauses(cluster, reachable, 2 * A_WHILE)
+            calls, seconds = sum(map(cluster.calls, replicas.names)) - before, cluster.now() - began
+            if calls > 6 * most * seconds:
+                with about(servers=replicas.names):
+                    raise AssertionError(
+                        f"three idle replicas called each other {calls} times in {seconds:.1f} s while {what}, "
+                        f"expected at most {most} calls a second from each to each"
+                    )
+            before, began = sum(map(cluster.calls, replicas.names)), cluster.now()
+            for _ in range(LOOKS):
+                for name in replicas.names:
+                    await replicas.applied(name)
+            more = sum(map(cluster.calls, replicas.names)) - before
+            if more > LOOKS + 2 * calls / seconds * (cluster.now() - began):
+                with about(servers=replicas.names):
+                    raise AssertionError(
+                        f"the replicas called each other {more} times during {3 * LOOKS} requests GetApplied, "
+                        f"expected no more than when they are idle: GetApplied must ask nobody"
+                    )
+            cluster.tap(away, Faults(request_lost=1.0))
+            reachable.discard(away)
+            await replicas.answer((replicas.names.index(away) + 1) % 3, f"after {what}")
 
 
 # --- everything at once ----------------------------------------------------------------------------------------------
@@ -544,7 +558,7 @@ async def test_replicas_in_a_storm(cluster: Cluster) -> None:
     """Whatever happens to five replicas, those that survive apply the same operations.
 
     All replicas get operations while links, messages and replicas fail in many ways, and two replicas die. Then all
-    others recover, and every operation must be applied. Catches: mistakes that no other test looks for.
+    others recover, and every operation must be applied. Looks for: mistakes that no other test looks for.
     """
     replicas = await Replicas.start(cluster, 5)
     storm = Storm(cluster, replicas.names, deaths=2)
@@ -590,8 +604,8 @@ async def test_attack_on_replicas(cluster: Cluster) -> None:
 
     Replicas die, restart and are paused, and links fail, while all replicas get operations. Several of these failures
     happen at the same time. Then all failures end. If a majority never died, the replicas in it must answer and apply
-    the same operations. Catches: mistakes that need two failures at the same time; a restarted replica that damages the
-    lists of the others.
+    the same operations. Looks for: mistakes that need two failures at the same time; a restarted replica that damages
+    the lists of the others.
     """
     random = cluster.random
     replicas = await Replicas.start(cluster, random.choice([3, 3, 5]))

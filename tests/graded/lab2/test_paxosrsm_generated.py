@@ -75,7 +75,7 @@ class ListPlayer(ReplicaPlayer):
 async def test_generated(cluster: Cluster) -> None:
     """Generated scenarios for the replicated state machine.
 
-    Faults of links last while replicas get operations, die and restart. Catches: mistakes that need several events in a
-    certain order.
+    Faults of links last while replicas get operations, die and restart. Looks for: mistakes that need several events in
+    a certain order.
     """
     await ListPlayer(cluster).play()

@@ -12,7 +12,7 @@ async def test_list_survives(cluster: Cluster) -> None:
     """The list survives the loss of any one replica.
 
     Each of three replicas in turn answers an operation, and is cut off a moment later. The other two get one more
-    operation each, and must then have the whole list. Catches: a list that only one replica has; one replica that
+    operation each, and must then have the whole list. Looks for: a list that only one replica has; one replica that
     orders the operations for all.
     """
     replicas = await Replicas.start(cluster, 3)
@@ -24,12 +24,12 @@ async def test_list_survives(cluster: Cluster) -> None:
         await cluster.reconnect(name, replicas.names)
 
 
-@graded(part="B+", points=1, within=90.0, rules="A2 B1")
+@graded(part="B+", points=1, within=90.0, rules="B1 A2")
 async def test_overtaken_operation(cluster: Cluster) -> None:
     """An operation that loses its instance at the last moment gets another one.
 
     The Accepts of one replica are held back. Another replica answers an operation, and is cut off before it can
-    announce the decision. Then the old Accepts arrive. Catches: a replica that applies the operation that it proposed
+    announce the decision. Then the old Accepts arrive. Looks for: a replica that applies the operation that it proposed
     instead of the one that was decided, or does not propose its own again.
     """
     replicas = await Replicas.start(cluster, 3)

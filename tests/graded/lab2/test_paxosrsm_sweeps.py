@@ -30,6 +30,13 @@ class Lists(Replicas):
             "the_caller_is_cut_off_for_ten_seconds": "B1 B9",
         }
     )
+    episode_symptoms = MappingProxyType(
+        {
+            **dict.fromkeys(episode_rules, "wrong"),
+            "ten_seconds_pass": "",
+            "the_caller_is_cut_off_for_ten_seconds": "",
+        }
+    )
 
     def __init__(self, replicas: paxosrsm_helpers.Replicas) -> None:
         super().__init__(replicas.cluster, replicas.names)
@@ -74,7 +81,7 @@ class Lists(Replicas):
 async def test_sweep_of_a_submit(cluster: Cluster) -> None:
     """Each step of a Submit may be stopped while the other replicas go on.
 
-    The test submits at rsm-0, and meanwhile the same text and others at all replicas. Catches: a replica that takes
+    The test submits at rsm-0, and meanwhile the same text and others at all replicas. Looks for: a replica that takes
     another operation for its own; an operation that is applied twice, or that is lost when its instance goes to a
     rival.
     """
@@ -87,8 +94,8 @@ async def test_sweep_of_a_submit(cluster: Cluster) -> None:
 async def test_sweep_with_a_long_wait(cluster: Cluster) -> None:
     """Each step of a Submit may be stopped for ten seconds.
 
-    The test submits at rsm-0. Catches: a replica that gives up after some time, or that proposes its operation for the
-    next instance although the first one is still open.
+    The test submits at rsm-0. Looks for: a replica that gives up after some time, or that proposes its operation for
+    the next instance although the first one is still open.
     """
     stage = await Lists.start(cluster)
     await stage.sweep(stage.write(stage.swept_clerk), *stage.long_meanwhiles)

@@ -41,6 +41,18 @@ class Groups(StoreStage):
             "the_caller_is_cut_off_for_ten_seconds": "B5 B6 B12",
         }
     )
+    episode_symptoms = MappingProxyType(
+        {
+            **dict.fromkeys(episode_rules, "wrong"),
+            "the_shard_begins_to_move_back": "lost",
+            "the_shard_moves_back_and_begins_to_leave_again": "lost",
+            "the_last_group_leaves_and_one_joins": "lost",
+            "ten_seconds_pass": "",
+            "the_caller_is_cut_off_for_ten_seconds": "",
+            "the_groups_exchange_shards": "",
+            "a_server_restarts": "",
+        }
+    )
 
     ck: Clerk
     writer: Clerk

@@ -39,6 +39,14 @@ class Configurations(Replicas):
             "the_caller_is_cut_off_for_ten_seconds": "A9 A12",
         }
     )
+    episode_symptoms = MappingProxyType(
+        {
+            **dict.fromkeys(episode_rules, "wrong"),
+            "ten_seconds_pass": "",
+            "the_caller_is_cut_off_for_ten_seconds": "",
+            "the_slow_server_restarts": "",
+        }
+    )
 
     def __init__(self, masters: Masters) -> None:
         super().__init__(masters.cluster, masters.names)

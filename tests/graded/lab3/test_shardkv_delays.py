@@ -4,7 +4,7 @@ import math
 
 from shardkv_helpers import SETTLE_WITHIN, A, B, C, Service, ServiceWithoutTies, shards_of
 
-from labs.testing import A_WHILE, ANSWER_WITHIN, Clerk, Cluster, Trap, graded, token
+from labs.testing import A_WHILE, ANSWER_WITHIN, Clerk, Cluster, Trap, catches, graded, token
 
 SUITE = "shardkv"
 
@@ -15,9 +15,9 @@ async def test_group_falls_behind(cluster: Cluster) -> None:
 
     Group 101 cannot reach the masters. Meanwhile, one shard moves there and back twice, and another moves through it to
     a third group. Two of its own shards leave, and one of them returns. Clerks append to all four. Then the group can
-    apply all these configurations at once. Catches: a group that skips a configuration; a request or a confirmation for
-    a shard that is judged by the wrong configuration; a copy of a shard that is replaced or deleted before a slow group
-    has got it.
+    apply all these configurations at once. Looks for: a group that skips a configuration; a request or a confirmation
+    for a shard that is judged by the wrong configuration; a copy of a shard that is replaced or deleted before a slow
+    group has got it.
     """
     cluster.lose_replies_at_cuts()
     service = await ServiceWithoutTies.start(cluster, 3, A, B, C)
@@ -67,7 +67,6 @@ async def test_clerk_goes_on_before_its_copy_arrives(cluster: Cluster) -> None:
 
     The Appends of three clerks to group 100 are delayed. Their shard moves to group 101, which executes the retries.
     There, one clerk then writes to another shard, and one reads. The shard returns, and the delayed requests arrive.
-    Catches: a shard that moves with only a part of the duplicate table, such as the clerks that have used it last.
     """
     service = await Service.start(cluster, 2, A, B)
     clerks = [await service.clerk(f"ck-{client}") for client in range(3)]
@@ -90,5 +89,8 @@ async def test_clerk_goes_on_before_its_copy_arrives(cluster: Cluster) -> None:
     for requests in late:
         requests.release()
     await cluster.sleep(A_WHILE / 2)
-    await service.check_tokens(clerks[2], key, [2] * 3)
+    with catches(
+        twice="a shard that moves with only a part of the duplicate table, such as the clerks that have used it last."
+    ):
+        await service.check_tokens(clerks[2], key, [2] * 3)
     await service.read_at_each_replica(clerks[2], key)

@@ -32,6 +32,7 @@ from labs.testing import (
     Faults,
     Storm,
     about,
+    catches,
     graded,
     use_shared_keys,
 )
@@ -66,9 +67,7 @@ async def test_cut_off_server_of_the_old_group(cluster: Cluster) -> None:
     """A server that was cut off while its shard moved returns no old values.
 
     kv-100-0 cannot reach any other server, but a clerk can reach kv-100-0. The rest of its group hands the shard over,
-    and the new group writes an old and a new key. Catches: a server that answers Gets from its own data, even if only
-    for keys that it does not have; a server that relies on its own view of the configuration, instead of its group's
-    log.
+    and the new group writes an old and a new key.
     """
     service = await Service.start(cluster, 2, A, B)
     old, new = await service.clerk("ck-old"), await service.clerk("ck-new")
@@ -89,7 +88,8 @@ async def test_cut_off_server_of_the_old_group(cluster: Cluster) -> None:
     cluster.spawn(second.get(f"{key} new"))  # the check of the history judges any answer
     get = cluster.spawn(old.get(key))
     hint = f"it reaches only {alone} and the masters, and {alone} reaches no other server"
-    await service.unanswered(get, f'Get("{key}") by ck-old', hint)
+    with catches(wrong="a server that answers Gets from its own data, without its group's log."):
+        await service.unanswered(get, f'Get("{key}") by ck-old', hint)
     service.part([*service.masters, *service.servers()])
     service.free(old)
     value = await service.finish(get, f'Get("{key}") by ck-old, which could reach all servers again,')
@@ -101,8 +101,7 @@ async def test_server_slept_while_its_shard_moved(cluster: Cluster) -> None:
     """A server that was paused while its shard moved returns no old values.
 
     While kv-100-0 is paused (SIGSTOP), its shard moves, and the new group executes a Put. When kv-100-0 resumes, a Get
-    is waiting for it, and the messages from the rest of its group do not arrive yet. Catches: a server that answers
-    from its own data because it does not notice the pause.
+    is waiting for it, and the messages from the rest of its group do not arrive yet.
     """
     service = await Service.start(cluster, 2, A, B)
     old, new = await service.clerk("ck-old"), await service.clerk("ck-new")
@@ -124,8 +123,9 @@ async def test_server_slept_while_its_shard_moved(cluster: Cluster) -> None:
     get = cluster.spawn(old.get(key))
     await cluster.sleep(A_WHILE / 5)
     cluster.resume(asleep)
-    if await cluster.finishes(get, A_WHILE):
-        expect_value(old, key, get.result(), "2", "the Get started after the Put by ck-new was answered")
+    with catches(lost="a server that answers from its own data because it does not notice the pause."):
+        if await cluster.finishes(get, A_WHILE):
+            expect_value(old, key, get.result(), "2", "the Get started after the Put by ck-new was answered")
     for name in others:
         cluster.release(name, asleep)
     service.part_one_way(callers, [asleep], up=True)
@@ -139,8 +139,8 @@ async def test_lagging_server_hands_nothing_over(cluster: Cluster) -> None:
     """A server that has missed the last writes does not hand over its shard.
 
     kv-100-0 is cut off from its group while a key is written. Then it is the only server of its group that can reach
-    the shard's new group. Later the other two can, too, and must hand the shard over. Catches: a server that sends its
-    own copy of a shard without an agreement in its group; a group that keeps asking a server that is behind.
+    the shard's new group. Later the other two can, too, and must hand the shard over. Also looks for: a group that
+    keeps asking a server that is behind.
     """
     service = await Service.start(cluster, 2, A, B)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -154,14 +154,15 @@ async def test_lagging_server_hands_nothing_over(cluster: Cluster) -> None:
     await service.begin_move(shard, B)
     service.corner(other, *service.masters, *service.groups[B])
     get = cluster.spawn(other.get(key))
-    if await cluster.finishes(get, 4 * A_WHILE):  # a server may first wait for its leader, at each step
-        expect_value(other, key, get.result(), "new", f"that was put while {lagging} was cut off from its group")
-    service.part(service.servers(lagging))
-    if not calls_time_out(cluster.parameters):  # a caller may still wait for kv-100-0
-        service.part()
-    await service.finish_moves()
-    value = await service.finish(get, f'Get("{key}") by ck-2, after group {B} could reach all of group {A} again,')
-    expect_value(other, key, value, "new", "that was put last")
+    with catches(lost="a server that sends its own copy of a shard without an agreement in its group."):
+        if await cluster.finishes(get, 4 * A_WHILE):  # a server may first wait for its leader, at each step
+            expect_value(other, key, get.result(), "new", f"that was put while {lagging} was cut off from its group")
+        service.part(service.servers(lagging))
+        if not calls_time_out(cluster.parameters):  # a caller may still wait for kv-100-0
+            service.part()
+        await service.finish_moves()
+        value = await service.finish(get, f'Get("{key}") by ck-2, after group {B} could reach all of group {A} again,')
+        expect_value(other, key, value, "new", "that was put last")
 
 
 @graded(part="B+", points=1, within=90.0, rules="B4 B8")
@@ -170,9 +171,7 @@ async def test_kept_until_received(cluster: Cluster) -> None:
 
     A shard moves to group 101, which cannot reach the masters at first. Then a second shard moves there, but group 100
     can reach only kv-101-0, which is cut off from the rest of its group, and dies later. No value may be lost. If your
-    course has the deletion of shards, group 100 may report one as gone only when group 101 can do without it. Catches:
-    a group that takes a refusal for a confirmation; a server that confirms a shard before the shard is in its group's
-    log, so that the data can be lost.
+    course has the deletion of shards, group 100 may report one as gone only when group 101 can do without it.
     """
     cluster.lose_replies_at_cuts()
     service = await Service.start(cluster, 2, A, B)
@@ -198,7 +197,11 @@ async def test_kept_until_received(cluster: Cluster) -> None:
     await service.until_leaving(shard, A)
     service.part([first, *service.groups[A]], others)
     await cluster.sleep(2 * A_WHILE)
-    await service.expect_kept(shard, A, f"in group {B} it reaches only {first}, which is cut off")
+    with catches(
+        wrong="a group that takes a refusal for a confirmation; a server that confirms a shard before it is in its "
+        "group's log."
+    ):
+        await service.expect_kept(shard, A, f"in group {B} it reaches only {first}, which is cut off")
     await cluster.kill(first)
     service.part()
     await service.finish_moves()
@@ -242,7 +245,7 @@ async def test_giver_without_one(cluster: Cluster) -> None:
     """A group hands a shard over while one of its servers is paused or dies.
 
     A large shard moves back and forth. If your course demands timeouts, each server of the old group is paused during
-    one move. In the middle of the last move, the server that sends the shard dies. Catches: a move that never ends
+    one move. In the middle of the last move, the server that sends the shard dies. Looks for: a move that never ends
     because the server that sent the shard has stopped; a shard that arrives only in part.
     """
     await move_without_one(cluster, A)
@@ -253,21 +256,20 @@ async def test_receiver_without_one(cluster: Cluster) -> None:
     """A group takes a shard over while one of its servers is paused or dies.
 
     A large shard moves back and forth. If your course demands timeouts, each server of the new group is paused during
-    one move. In the middle of the last move, the server that receives the shard dies. Catches: a group that loses data
-    because only the dead server had it; a group that keeps calling the same server of the other group.
+    one move. In the middle of the last move, the server that receives the shard dies. Looks for: a group that loses
+    data because only the dead server had it; a group that keeps calling the same server of the other group.
     """
     await move_without_one(cluster, B)
 
 
-@graded(part="B+", points=1, within=120.0, rules="A13 B11", symptom="wrong")
+@graded(part="B+", points=1, within=120.0, rules="B11 A13", symptom="wrong")
 async def test_server_without_memory(cluster: Cluster) -> None:
     """A server that lost its memory gives no wrong answer.
 
     kv-100-0 is killed, some shards move, and kv-100-0 restarts without its data. Then another shard moves. For a while,
     clerks can reach only kv-100-0 of this group, and one retries a request that was executed before the restart. Later
     only kv-100-0 is connected to the new group of a shard. It need not answer or hand anything over, but what it does
-    must be right. Catches: a restarted server that answers from its empty state; one that fetches the state without the
-    configuration, some of the shards, or the duplicate table.
+    must be right.
     """
     service = await Service.start(cluster, 2, A, B)
     ck, unheard = await service.clerk("ck-1"), await service.clerk("ck-unheard")
@@ -296,15 +298,17 @@ async def test_server_without_memory(cluster: Cluster) -> None:
                 expect_value(ck, one, await ck.get(one), one, f"{restarted} has restarted without its memory")
 
     reading = cluster.spawn(read())
-    await cluster.gather(*(cluster.finishes(task, 2 * A_WHILE) for task in (append, reading)))
-    for each in (ck, unheard):
-        service.free(each)
-    await service.finish(append, f'Append("{key}", "D") by ck-unheard, which could reach all servers again,')
-    await service.finish(reading, "a Get by ck-1, which could reach all servers again,", within=2 * ANSWER_WITHIN)
+    with catches(lost="a restarted server that answers from an empty or incomplete state."):
+        await cluster.gather(*(cluster.finishes(task, 2 * A_WHILE) for task in (append, reading)))
+        for each in (ck, unheard):
+            service.free(each)
+        await service.finish(append, f'Append("{key}", "D") by ck-unheard, which could reach all servers again,')
+        await service.finish(reading, "a Get by ck-1, which could reach all servers again,", within=2 * ANSWER_WITHIN)
     await move_by_few(service, stays, [restarted], service.groups[B])
     service.part()
     await service.settle(restarted)
-    await service.check(ck, key, "D", f"ck-unheard did one Append, before {restarted} restarted")
+    with catches(twice="a restarted server that fetches the state without the duplicate table."):
+        await service.check(ck, key, "D", f"ck-unheard did one Append, before {restarted} restarted")
 
 
 @graded(part="B+", points=1, within=120.0, rules="B3 B5 B8")
@@ -314,9 +318,9 @@ async def test_server_that_missed_configurations(cluster: Cluster) -> None:
     kv-101-2 is cut off while shards come to its group, get Appends, and leave. It reaches the masters only during the
     first move. If your course demands timeouts, a clerk that has used kv-101-2 can still call it, and must find another
     server. When kv-101-2 is connected again, it must catch up, and form a majority with either of the other two servers
-    of its group. Catches: a server that applies the configurations but does not get the data of the shards; an old copy
-    of a shard that is sent with a newer duplicate table; an old configuration that is applied again; a clerk that never
-    asks a group again after one of its servers has refused.
+    of its group. Looks for: a server that applies the configurations but does not get the data of the shards; an old
+    copy of a shard that is sent with a newer duplicate table; an old configuration that is applied again; a clerk that
+    never asks a group again after one of its servers has refused.
     """
     service = await Service.start(cluster, 2, A, B)
     ck, loyal = await service.clerk("ck-1"), await service.clerk("ck-loyal")
@@ -361,13 +365,13 @@ async def test_server_that_missed_configurations(cluster: Cluster) -> None:
         service.part()
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="A15 B3 B13", symptom="hang")
+@graded(part="B+", points=0.5, within=90.0, rules="B3 B13 A15", symptom="hang")
 async def test_group_that_missed_configurations(cluster: Cluster) -> None:
     """A group that was cut off during many changes catches up at once.
 
     There is only one shard. So another group can join and leave without a move, and one of two groups does nothing. It
     has one server, is cut off during 150 changes, and then gets the shard. It has ten seconds, or three times as long
-    as the changes took. Catches: a group that pauses after each configuration.
+    as the changes took.
     """
     service = Service(cluster, 2)
     del service.groups[B][1:]  # three servers that pause could take turns, and be three times as fast
@@ -387,7 +391,8 @@ async def test_group_that_missed_configurations(cluster: Cluster) -> None:
     await service.until_leaving(0, A)
     service.corner(ck, *service.masters, *service.groups[B])  # group A may be behind, too, and still serve the shard
     what = f'Get("k") by ck-1, after group {B} had missed 150 configurations and was connected again,'
-    expect_value(ck, "k", await service.answer(ck.get("k"), what, within), "v")
+    with catches(hang="a group that pauses after each configuration."):
+        expect_value(ck, "k", await service.answer(ck.get("k"), what, within), "v")
 
 
 # --- masters ---------------------------------------------------------------------------------------------------------
@@ -398,19 +403,21 @@ async def test_master_cut_off(cluster: Cluster) -> None:
     """A master that is cut off from the others holds up nothing.
 
     sm-0 is cut off from the other masters, but groups and clerks can still reach it. Meanwhile the configuration
-    changes. Catches: a server or clerk that always asks the same master, or that relies on an old configuration from
-    sm-0.
+    changes.
     """
     service = await Service.start(cluster, 2, A)
     ck = await service.clerk("ck-1")
     await service.put_all(ck)
     await service.join(B)
     cluster.partition(["sm-0"], ["sm-1", "sm-2"])
-    await service.settle()
-    await service.leave(A)
-    await service.settle()
-    new = await cluster.clerk("ck-2", masters=["sm-0", "sm-1", "sm-2"])
-    await service.check_all(new)
+    with catches(
+        hang="a server or clerk that always asks the same master, or that relies on an old configuration from sm-0."
+    ):
+        await service.settle()
+        await service.leave(A)
+        await service.settle()
+        new = await cluster.clerk("ck-2", masters=["sm-0", "sm-1", "sm-2"])
+        await service.check_all(new)
     cluster.partition(service.masters)
     if not plain_changes(cluster.parameters):  # the group joins again, while sm-0 may still have a copy of its Leave
         await service.join(A)
@@ -422,40 +429,40 @@ async def test_master_cut_off(cluster: Cluster) -> None:
 async def test_masters_sleep_and_die(cluster: Cluster) -> None:
     """Two of three masters are enough.
 
-    sm-0 is paused while shards move. After it has resumed, sm-1 dies. Catches: a server or clerk that waits for a
-    paused or dead master.
+    sm-0 is paused while shards move. After it has resumed, sm-1 dies.
     """
     service = await Service.start(cluster, 2, A)
     ck = await service.clerk("ck-1")
     await service.put_all(ck)
     cluster.pause("sm-0")
     await service.join(B)
-    await service.settle()
-    await service.check_all(await cluster.clerk("ck-2", masters=["sm-0", "sm-1", "sm-2"]))
-    cluster.resume("sm-0")
-    await cluster.kill("sm-1")
-    await service.leave(A)
-    await service.settle()
-    await service.check_all(await cluster.clerk("ck-3", masters=["sm-1", "sm-2", "sm-0"]))
-    await service.check_all(ck)
+    with catches(hang="a server or clerk that waits for a paused or dead master."):
+        await service.settle()
+        await service.check_all(await cluster.clerk("ck-2", masters=["sm-0", "sm-1", "sm-2"]))
+        cluster.resume("sm-0")
+        await cluster.kill("sm-1")
+        await service.leave(A)
+        await service.settle()
+        await service.check_all(await cluster.clerk("ck-3", masters=["sm-1", "sm-2", "sm-0"]))
+        await service.check_all(ck)
 
 
 @graded(part="B+", points=0.5, within=60.0, rules="B10", symptom="hang")
 async def test_no_master_is_needed(cluster: Cluster) -> None:
     """While the configuration stays the same, no master is needed.
 
-    All masters die. A clerk that knows the configuration goes on reading and writing. Catches: a clerk or server that
-    needs an answer from the masters for each operation.
+    All masters die. A clerk that knows the configuration goes on reading and writing.
     """
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
     await service.put_all(ck)
     for name in service.masters:
         await cluster.kill(name)
-    await service.check_all(ck)
-    for key in service.keys:
-        await service.append(ck, key, "+")
-    await service.check_all(ck, {key: f"{key}+" for key in service.keys})
+    with catches(hang="a clerk or server that needs an answer from the masters for each operation."):
+        await service.check_all(ck)
+        for key in service.keys:
+            await service.append(ck, key, "+")
+        await service.check_all(ck, {key: f"{key}+" for key in service.keys})
 
 
 @graded(part="B+", points=0.5, within=60.0, rules="B10", symptom="hang")
@@ -463,8 +470,7 @@ async def test_clerk_retries_without_masters(cluster: Cluster) -> None:
     """A clerk that cannot reach the masters survives a short outage of its group.
 
     A clerk knows the configuration. It sends an Append while it can reach no server. A second later it can reach the
-    group again, but still no master. Catches: a clerk that waits for an answer from the masters, or forgets the
-    configuration, when no server of the group has answered.
+    group again, but still no master.
     """
     service = await Service.start(cluster, 1)
     await service.join(A)
@@ -474,7 +480,11 @@ async def test_clerk_retries_without_masters(cluster: Cluster) -> None:
     append = cluster.spawn(ck.append("a", "2"))
     await service.unanswered(append, 'Append("a", "2") by ck-1', "it can reach no server")
     service.corner(ck, *service.groups[A])
-    await service.finish(append, f'Append("a", "2") by ck-1, which could reach group {A} again, but no master,')
+    with catches(
+        hang="a clerk that waits for an answer from the masters, or forgets the configuration, when no server of the "
+        "group has answered."
+    ):
+        await service.finish(append, f'Append("a", "2") by ck-1, which could reach group {A} again, but no master,')
     await service.check(ck, "a", "12")
 
 
@@ -490,7 +500,7 @@ async def test_pauses_between_questions(cluster: Cluster) -> None:
     another group or the master, and one clerk can reach no server at all. After that, all must work again. Then a group
     waits for a shard that it cannot get, although there is a newer configuration. Then a group dies while it gets a
     shard. Finally, all groups leave, and a new clerk waits for the next one. All this time, another clerk reaches no
-    server, and must keep trying. Catches: servers or clerks that call again without a pause, or that give up; a clerk
+    server, and must keep trying. Looks for: servers or clerks that call again without a pause, or that give up; a clerk
     that makes longer and longer pauses. In the simulation, the outage lasts a minute, which also shows growing pauses
     of servers. That check does not count for points.
     """
@@ -615,14 +625,13 @@ class Courier:
             self.cluster.deliver(*request)
 
 
-@graded(part="B+", points=1, within=150.0, rules="A13 B4 B6 B16")
+@graded(part="B+", points=1, within=150.0, rules="B4 B6 B16 A13")
 async def test_late_messages_of_a_move(cluster: Cluster) -> None:
     """A late message from an earlier move has no effect.
 
     A shard moves from group 100 to group 101. Two messages with its data are delayed, so it is sent again. The last
     messages of this move are also delayed, such as the request to delete the shard. The shard moves back, and a clerk
-    writes to it. Then it must move to group 101 again. The delayed messages arrive there before any new data. Catches:
-    a group that deletes a shard because of a message from an earlier move; a group that mistakes old data for new data.
+    writes to it. Then it must move to group 101 again. The delayed messages arrive there before any new data.
     """
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
@@ -667,7 +676,13 @@ async def test_late_messages_of_a_move(cluster: Cluster) -> None:
         cluster.release(src, dst)
         cluster.release(dst, src)
     await service.settle()
-    with about(servers=[giver, taker]):
+    with (
+        catches(
+            lost="a group that deletes a shard because of a message from an earlier move; a group that mistakes "
+            "old data for new data."
+        ),
+        about(servers=[giver, taker]),
+    ):
         await service.check(ck, service.keys[shard], "new", "that was put between the first move and the last")
     await service.read_at_each_replica(ck, service.keys[shard])
 
@@ -702,94 +717,100 @@ async def test_shard_returns_at_once(cluster: Cluster) -> None:
     A shard moves to group 101. The messages between the groups are delivered step by step, until group 101 has executed
     a Put. Further messages are held back, and the shard moves back to group 100. The second time, it also moves to
     group 101 again, whose requests arrive first. With the deletion of shards, there is a third time, in which group 101
-    learns of that last move late. Catches: a group that serves its old copy again, because it does not know yet that
-    the copy has arrived; a group that hands over the copy of an earlier move; a late confirmation that deletes a shard
-    which has returned, or the copy for its next move.
+    learns of that last move late.
     """
     service = await Service.start(cluster, 2, A, B)
     ck, writer = await service.clerk("ck-1"), await service.clerk("ck-2")
     shard = await service.shard_at(A)
     key = service.keys[shard]
-    for moves_again in False, True:
-        await service.put(ck, key, "old")
-        requests, replies = await service.move_unconfirmed(shard, writer, "new")
-        get = cluster.spawn(ck.get(key))  # it may go to the old copy
-        await cluster.finishes(get, A_WHILE / 2)
-        confirmations = {message.method for message in (*requests.held, *replies.held)}
-        await service.begin_move(shard, A)
-        if moves_again:
-            await service.begin_move(shard, B)
+    with catches(
+        lost="a group that serves or hands over its old copy of the shard; a late confirmation that deletes the new "
+        "one."
+    ):
+        for moves_again in False, True:
+            await service.put(ck, key, "old")
+            requests, replies = await service.move_unconfirmed(shard, writer, "new")
+            get = cluster.spawn(ck.get(key))  # it may go to the old copy
+            await cluster.finishes(get, A_WHILE / 2)
+            confirmations = {message.method for message in (*requests.held, *replies.held)}
+            await service.begin_move(shard, A)
+            if moves_again:
+                await service.begin_move(shard, B)
+                requests.release()
+            await cluster.sleep(A_WHILE)  # time for both groups to learn of the move
+            last_get = cluster.spawn(writer.get(key))
+            await cluster.finishes(last_get, A_WHILE / 2)
+            end = cluster.now() + (0.0 if moves_again else A_WHILE)
+            while cluster.now() < end and not await cluster.finishes(last_get, A_WHILE / 20):
+                for message in (*requests.held, *replies.held):
+                    if message.method not in confirmations:  # so the shard is back before its old copy is deleted
+                        message.release()
             requests.release()
-        await cluster.sleep(A_WHILE)  # time for both groups to learn of the move
-        last_get = cluster.spawn(writer.get(key))
-        await cluster.finishes(last_get, A_WHILE / 2)
-        end = cluster.now() + (0.0 if moves_again else A_WHILE)
-        while cluster.now() < end and not await cluster.finishes(last_get, A_WHILE / 20):
-            for message in (*requests.held, *replies.held):
-                if message.method not in confirmations:  # so the shard is back before its old copy is deleted
-                    message.release()
-        requests.release()
-        replies.release()
-        await service.finish_moves()
-        for reader, task in (ck, get), (writer, last_get):
-            value = await service.finish(task, f'Get("{key}") by {reader.name}')
-            expect_value(reader, key, value, "new", f"ck-2 put that between the Move to group {B} and the Move back")
-        await service.settle()
-        await service.read_at_each_replica(ck, key)
+            replies.release()
+            await service.finish_moves()
+            for reader, task in (ck, get), (writer, last_get):
+                value = await service.finish(task, f'Get("{key}") by {reader.name}')
+                expect_value(
+                    reader, key, value, "new", f"ck-2 put that between the Move to group {B} and the Move back"
+                )
+            await service.settle()
+            await service.read_at_each_replica(ck, key)
     if cluster.has_rule("B6") and not service.masters_push:
         await confirm_during_a_later_move(service, ck)
 
 
-@graded(part="B+", points=1, within=90.0, rules="B1 B4", symptom="wrong")
+@graded(part="B+", points=1, within=90.0, rules="B4 B1", symptom="wrong")
 async def test_late_data_of_a_shard(cluster: Cluster) -> None:
     """A second copy of a shard's data replaces no newer value.
 
     A shard moves to group 101. At first only kv-101-0 can get the data, and it is cut off from its group. Then the
     other two servers get the data, and execute a Put. Then kv-101-0 is connected again, and may still propose its copy.
     The same happens to a second shard, which has also moved back, and is on its way to group 101 again.
-    Catches: a group that checks whether it needs a shard's data when the data arrives, but not when it is applied; a
-    group that takes the data of an earlier move for that of the current one.
+    Also looks for: a group that checks whether it needs a shard's data when the data arrives, but not when it is
+    applied.
     """
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
     first, *others = service.groups[B]
     outsiders = [*service.masters, *service.groups[A]]
-    for moves_again in False, True:
-        shard = await service.shard_at(A)
-        key = service.keys[shard]
-        await service.put(ck, key, "old")
-        calls = cluster.trap([*outsiders, *others], first, count=math.inf, holds=False)
-        service.part_groups(A, B)
-        if service.masters_push:
-            service.part(service.masters, others)
-        await service.begin_move(shard, B)
-        await cluster.sleep(A_WHILE)  # time for both groups to learn of the move
-        service.part([first, *service.groups[A]], others)
-        await cluster.sleep(1.5 * A_WHILE)
-        service.part([first], [*outsiders, *others])
-        await service.hang_up(calls)
-        # A copy of the Put must not wait at kv-101-0. It would be executed after the old data, and repair the value.
-        service.corner(ck, *service.masters, *others)
-        await service.put(ck, key, "new")
-        await service.finish_moves()
-        if moves_again:
-            await service.move(shard, A)
-            service.corner(ck, *outsiders)
-            await service.check(ck, key, "new", "that was put before the shard moved back")
-            service.part([first], others, service.groups[A])
+    with catches(lost="a group that takes late data of an earlier move for that of the current one."):
+        for moves_again in False, True:
+            shard = await service.shard_at(A)
+            key = service.keys[shard]
+            await service.put(ck, key, "old")
+            calls = cluster.trap([*outsiders, *others], first, count=math.inf, holds=False)
+            service.part_groups(A, B)
+            if service.masters_push:
+                service.part(service.masters, others)
             await service.begin_move(shard, B)
-            await cluster.sleep(A_WHILE)
-            service.part([first, *service.masters])
-            service.part_groups(A, B)  # the old copy is now the only data that group 101 can get
+            await cluster.sleep(A_WHILE)  # time for both groups to learn of the move
+            service.part([first, *service.groups[A]], others)
             await cluster.sleep(1.5 * A_WHILE)
-        service.reconnect_groups()
-        await service.finish_moves()
-        service.corner(ck, first, *service.masters)
-        hint = f"that was put after the shard's first Move, while {first} was cut off"
-        await service.check(ck, key, "new", hint)
-        await cluster.sleep(A_WHILE / 2)
-        await service.check(ck, key, "new", hint)
-        await service.read_at_each_replica(ck, key)
+            service.part([first], [*outsiders, *others])
+            await service.hang_up(calls)
+            # A copy of the Put must not wait at kv-101-0.
+            # It would be executed after the old data, and repair the value.
+            service.corner(ck, *service.masters, *others)
+            await service.put(ck, key, "new")
+            await service.finish_moves()
+            if moves_again:
+                await service.move(shard, A)
+                service.corner(ck, *outsiders)
+                await service.check(ck, key, "new", "that was put before the shard moved back")
+                service.part([first], others, service.groups[A])
+                await service.begin_move(shard, B)
+                await cluster.sleep(A_WHILE)
+                service.part([first, *service.masters])
+                service.part_groups(A, B)  # the old copy is now the only data that group 101 can get
+                await cluster.sleep(1.5 * A_WHILE)
+            service.reconnect_groups()
+            await service.finish_moves()
+            service.corner(ck, first, *service.masters)
+            hint = f"that was put after the shard's first Move, while {first} was cut off"
+            await service.check(ck, key, "new", hint)
+            await cluster.sleep(A_WHILE / 2)
+            await service.check(ck, key, "new", hint)
+            await service.read_at_each_replica(ck, key)
 
 
 @graded(part="B+", points=0.5, within=120.0, rules="A13 B8")
@@ -798,8 +819,7 @@ async def test_clerks_find_those_who_can(cluster: Cluster) -> None:
 
     Three shards move to group 101. For each move, a different server of this group is cut off from the other servers,
     but not from the clerks. One clerk has just used this server. Then the first server of each group hangs, and so does
-    the first master. Catches: a clerk that gives up when one server refuses, or that keeps asking this server; a clerk
-    that waits for a hanging server.
+    the first master. Also looks for: a clerk that gives up when one server refuses, or that keeps asking this server.
     """
     service = await Service.start(cluster, 2, A, B)
     old = await service.clerk("ck-old")
@@ -832,8 +852,9 @@ async def test_clerks_find_those_who_can(cluster: Cluster) -> None:
     hanging = [group[0] for group in (service.masters, *service.groups.values())]
     for name in hanging:
         cluster.pause(name)
-    for ck in (old, await service.clerk("ck-new")):
-        await service.check_all(ck, hint=f"{', '.join(hanging)} hang, and two of three are enough")
+    with catches(hang="a clerk that waits for a hanging server."):
+        for ck in (old, await service.clerk("ck-new")):
+            await service.check_all(ck, hint=f"{', '.join(hanging)} hang, and two of three are enough")
     for name in hanging:
         cluster.resume(name)
 
@@ -865,23 +886,23 @@ async def share_keys(
     return clerks
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B1 B4", symptom="wrong")
+@graded(part="B+", points=0.5, within=120.0, rules="B4 B1", symptom="wrong")
 async def test_shared_keys(cluster: Cluster) -> None:
     """Clients that share keys while shards move.
 
-    Five clerks read and write four keys, while shards move and a group leaves and joins. Catches: a group that serves a
-    shard slightly too long, or before it has all the data.
+    Five clerks read and write four keys, while shards move and a group leaves and joins. Looks for: a group that serves
+    a shard slightly too long, or before it has all the data.
     """
     service = await Service.start(cluster, 2, A, B)
     clerks = await share_keys(service, 1, lambda: cluster.sleep(4.0))
     await service.read_at_each_replica(clerks[0], *service.keys[:4])
 
 
-@graded(part="B+", points=0.5, within=150.0, rules="B1 B5", symptom="wrong")
+@graded(part="B+", points=0.5, within=150.0, rules="B5 B1", symptom="wrong")
 async def test_shared_keys_evil(cluster: Cluster) -> None:
     """Clients that share keys while shards move; lost, doubled and reordered messages.
 
-    The faults also affect messages to the masters, while two master clerks change configurations. Catches: an old
+    The faults also affect messages to the masters, while two master clerks change configurations. Looks for: an old
     request that is executed again; a late part of a shard that overwrites newer data.
     """
     service = await Service.start(cluster, 2, A, B)
@@ -889,14 +910,14 @@ async def test_shared_keys_evil(cluster: Cluster) -> None:
     await share_keys(service, 2, lambda: cluster.sleep(4.0), patience=2)
 
 
-@graded(part="B+", points=0.5, within=180.0, rules="B1 B8")
+@graded(part="B+", points=0.5, within=180.0, rules="B8 B1")
 async def test_storm(cluster: Cluster) -> None:
     """Whatever happens to masters and groups, the service stays linearizable.
 
     Clerks that share keys continue while shards move, and links, messages and servers fail in many ways. One master
     and one server of each group die. Then all others recover. Every request must be answered, and each shard must be
     served by its group. If your course has the deletion of shards, GetShards must show it as gone from the others.
-    Catches: mistakes that no other test looks for.
+    Looks for: mistakes that no other test looks for.
     """
     service = await Service.start(cluster, 2, A, B)
     storm = Storm(cluster, service.masters, *service.groups.values(), deaths=3)
@@ -904,14 +925,14 @@ async def test_storm(cluster: Cluster) -> None:
     await check_group_recovery(service, [], clerks[0], service.keys[:4])
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="A11 A13 B1 B8 B11")
+@graded(part="B+", points=0.5, within=120.0, rules="B8 B11 B1 A11 A13")
 async def test_attack_without_rules(cluster: Cluster) -> None:
     """No failure at any moment leads to a wrong answer.
 
     While shards move, masters and servers die, restart and are paused, and links fail. Several of these failures happen
     at the same time. No answer may contradict an earlier one. Then all failures end. If a majority of the masters and
-    of each group never died, every request must be answered, and each shard must be served by its group alone. Catches:
-    mistakes that need two failures at the same time; late and duplicated messages.
+    of each group never died, every request must be answered, and each shard must be served by its group alone. Looks
+    for: mistakes that need two failures at the same time; late and duplicated messages.
     """
     random = cluster.random
     service = Service(cluster, random.choice([2, 2, 3]))

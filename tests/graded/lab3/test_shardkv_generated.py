@@ -202,11 +202,11 @@ class GroupsPlayer(StorePlayer):
         await check_group_recovery(service, self.pending, self.reader, self.keys)
 
 
-@graded(part="B+", points=0, within=600.0, rules="B1 B3 B4 B5 B8 B13", player=GroupsPlayer)
+@graded(part="B+", points=0, within=600.0, rules="B3 B4 B5 B8 B13 B1", player=GroupsPlayer)
 async def test_generated(cluster: Cluster) -> None:
     """Generated scenarios for groups that move shards.
 
-    Faults of links last while shards move, groups join and leave, servers die, and clerks ask single replicas. Catches:
-    mistakes that need several events in a certain order.
+    Faults of links last while shards move, groups join and leave, servers die, and clerks ask single replicas. Looks
+    for: mistakes that need several events in a certain order.
     """
     await GroupsPlayer(cluster).play()

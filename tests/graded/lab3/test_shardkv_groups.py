@@ -2,16 +2,16 @@
 
 from shardkv_helpers import LARGE, A, B, C, Service, ServiceWithoutTies
 
-from labs.testing import A_WHILE, Cluster, about, graded, random_text
+from labs.testing import A_WHILE, Cluster, about, catches, graded, random_text
 
 SUITE = "shardkv"
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B1 B3", symptom="hang")
+@graded(part="B+", points=0.5, within=90.0, rules="B3 B1", symptom="hang")
 async def test_one_group(cluster: Cluster) -> None:
     """One group serves all shards.
 
-    The only group joins. One clerk puts and appends to a key in each shard, and another clerk reads them. Catches: a
+    The only group joins. One clerk puts and appends to a key in each shard, and another clerk reads them. Looks for: a
     group that does not learn its first configuration, or that waits for the data of shards that nobody had before.
     """
     service = await Service.start(cluster, 1)
@@ -30,8 +30,7 @@ async def test_any_server_may_die(cluster: Cluster) -> None:
 
     A clerk writes to all shards of three groups. Then the first server of the first group dies, the second of the
     second, and the third of the third. A new clerk reads all keys. One value is long, and must not travel to the
-    masters. Catches: data that only one server has, or that the masters keep; a group or clerk that cannot go on
-    without a certain server.
+    masters. Also looks for: data that only one server has, or that the masters keep.
     """
     service = await ServiceWithoutTies.start(cluster, 3, A, B, C)
     ck = await service.clerk("ck-1")
@@ -46,36 +45,37 @@ async def test_any_server_may_die(cluster: Cluster) -> None:
     for number, group in enumerate(service.groups.values()):
         await cluster.kill(group[number])
     values = {key: key for key in service.keys} | {"long": long}
-    await service.check_all(await service.clerk("ck-2"), values, "only one server of each group has died")
+    with catches(hang="a group or clerk that cannot go on without a certain server."):
+        await service.check_all(await service.clerk("ck-2"), values, "only one server of each group has died")
 
 
-@graded(part="B+", points=1, within=90.0, rules="B1 B8", symptom="wrong")
+@graded(part="B+", points=1, within=90.0, rules="B8 B1", symptom="wrong")
 async def test_server_is_cut_off_after_answering(cluster: Cluster) -> None:
     """An answered Append is kept when its server is cut off.
 
     A server is cut off as soon as it has answered an Append. The two others must know this Append. The server gets
-    another Append, which must wait until it is connected again. Catches: a server that answers before the Append is
-    decided.
+    another Append, which must wait until it is connected again.
     """
     service = await Service.start(cluster, 1, A)
     scenarios = await service.scenarios()
-    await scenarios.leader_is_cut_off()
+    with catches(lost="a server that answers before the Append is decided."):
+        await scenarios.leader_is_cut_off()
 
 
-@graded(part="B+", points=1, within=90.0, rules="B1 B8", symptom="wrong")
+@graded(part="B+", points=1, within=90.0, rules="B8 B1", symptom="wrong")
 async def test_server_returns_with_an_older_request(cluster: Cluster) -> None:
     """An Append that waited in a minority replaces no answered Append.
 
     One server is cut off and gets an Append, while a second server answers another Append. Then the first returns, and
-    the second is cut off instead. Both Appends must take effect. Catches: a server that answers although another
-    operation was decided in its place in the log.
+    the second is cut off instead. Both Appends must take effect.
     """
     service = await Service.start(cluster, 1, A)
     scenarios = await service.scenarios()
-    await scenarios.minority_missed_a_change()
+    with catches(lost="a server that answers although another operation was decided in its place in the log."):
+        await scenarios.minority_missed_a_change()
 
 
-@graded(part="B+", points=1, within=90.0, rules="B1 B8", symptom="wrong")
+@graded(part="B+", points=1, within=90.0, rules="B8 B1", symptom="wrong")
 async def test_servers_hear_nothing(cluster: Cluster) -> None:
     """A server that hears nothing from the others answers no Append.
 
@@ -93,8 +93,8 @@ async def test_groups_alone(cluster: Cluster) -> None:
 
     A clerk writes to all shards. A second group joins, and later the first one leaves. After each change is complete,
     the groups are cut off from each other and from the masters. A new clerk, which can reach everybody, reads all keys.
-    Catches: a group that passes requests on to a shard's old group, or fetches values only when they are read; a server
-    that asks the masters before each operation.
+    Looks for: a group that passes requests on to a shard's old group, or fetches values only when they are read; a
+    server that asks the masters before each operation.
     """
     service = await Service.start(cluster, 2, A)
     await service.put_all(await service.clerk("ck-1"))
@@ -109,7 +109,7 @@ async def test_clerk_remembers_the_configuration(cluster: Cluster) -> None:
     """A clerk does not ask the masters before each operation.
 
     The test counts a clerk's requests to the masters: while it is idle, and during 200 Gets. The clerk may ask them
-    regularly. Catches: a clerk that does not remember the configuration.
+    regularly.
     """
     service = await Service.start(cluster, 1, A)
     for name in service.masters:
@@ -127,6 +127,7 @@ async def test_clerk_remembers_the_configuration(cluster: Cluster) -> None:
     for _ in range(200):
         await service.check(ck, "a", "1")
     count = sent() - before
-    if count >= 200 and count > 3 * idle_rate * (cluster.now() - start):
-        with about(servers=[ck.name, *service.masters]):
-            raise AssertionError(f"ck-1 sent {count} requests to the masters during 200 Gets in one configuration")
+    with catches(wrong="a clerk that does not remember the configuration."):
+        if count >= 200 and count > 3 * idle_rate * (cluster.now() - start):
+            with about(servers=[ck.name, *service.masters]):
+                raise AssertionError(f"ck-1 sent {count} requests to the masters during 200 Gets in one configuration")

@@ -28,6 +28,7 @@ from labs.testing import (
     Cluster,
     Faults,
     about,
+    catches,
     expect_equal,
     graded,
     live_memory,
@@ -47,25 +48,25 @@ SUITE = "shardkv"
 async def test_nobody_serves_at_first(cluster: Cluster) -> None:
     """Operations wait until a group joins.
 
-    A clerk sends a Put before the only group has joined. Catches: a group that serves all shards although it has not
-    joined; a clerk that crashes when there is no group.
+    A clerk sends a Put before the only group has joined. Also looks for: a clerk that crashes when there is no group.
     """
     service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")
     put = cluster.spawn(ck.put("a", "1"))
-    await service.unanswered(put, 'Put("a", "1") by ck-1', "no group has joined")
+    with catches(wrong="a group that serves all shards although it has not joined."):
+        await service.unanswered(put, 'Put("a", "1") by ck-1', "no group has joined")
     await service.join(A)
     await service.finish(put, f'Put("a", "1") by ck-1, after group {A} had joined,')
     await service.check(ck, "a", "1")
 
 
-@graded(part="B+", points=0.5, within=150.0, rules="A14 B6 B9")
+@graded(part="B+", points=0.5, within=150.0, rules="B6 B9 A14")
 async def test_moved_shards_are_deleted(cluster: Cluster) -> None:
     """A shard that has moved is deleted from its old group.
 
     There are three keys in each shard. Two more groups join. One shard moves on before its first group hears that it
     has arrived. Then group 100 leaves and is shut down, while one server of each group is dead or cut off. After each
-    step, GetShards must show each key at only one group. Catches: a group that keeps a copy of a shard, or that never
+    step, GetShards must show each key at only one group. Looks for: a group that keeps a copy of a shard, or that never
     hands over its last shards; a group that no longer confirms a shard in a later configuration; a deletion that waits
     for a certain server; a GetShards that needs the log.
     """
@@ -109,13 +110,12 @@ async def test_moved_shards_are_deleted(cluster: Cluster) -> None:
     await service.check_all(ck, values, f"the other groups reported all keys before group {A} was killed")
 
 
-@graded(part="B+", points=0.5, within=150.0, rules="A14 B6", long=True, symptom="wrong")
+@graded(part="B+", points=0.5, within=150.0, rules="B6 A14", long=True, symptom="wrong")
 async def test_memory_of_moved_shards(cluster: Cluster) -> None:
     """Memory does not grow with the number of moves.
 
     A shard with two megabytes moves back and forth between two groups. The test compares each server's memory after the
-    first and the last round. Catches: data that a group still stores after the shard has moved, for example in its log,
-    in the duplicate table, or for another transfer.
+    first and the last round.
     """
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
@@ -139,14 +139,18 @@ async def test_memory_of_moved_shards(cluster: Cluster) -> None:
         await there_and_back()
     since = f"{2 * turns} moves of shard {shard}, which has two megabytes"
     hint = "a group has to delete what it has handed over"
-    with suppress(AssertionError):
+    with catches(
+        wrong="data that a group still stores after the shard has moved, for example in its log, in the duplicate "
+        "table, or for another transfer."
+    ):
+        with suppress(AssertionError):
+            await until_freed(cluster, before, allowed, since, hint)
+            return
+        # An idle server has some time to catch up, and Min needs to grow only while there are new agreements.
+        await cluster.sleep(CATCH_UP_WITHIN)
+        for key in 2 * service.keys:
+            await service.put(ck, key, "")
         await until_freed(cluster, before, allowed, since, hint)
-        return
-    # An idle server has some time to catch up, and Min needs to grow only while there are new agreements.
-    await cluster.sleep(CATCH_UP_WITHIN)
-    for key in 2 * service.keys:
-        await service.put(ck, key, "")
-    await until_freed(cluster, before, allowed, since, hint)
 
 
 @graded(part="B+", points=0.5, within=60.0, rules="B13")
@@ -154,7 +158,7 @@ async def test_any_key(cluster: Cluster) -> None:
     """Keys may begin with any character, or be empty.
 
     At first there is one group, and a clerk writes such keys. Then every second shard moves to another group, and each
-    key is read by a clerk that reaches only the group of its shard. Catches: a shard number that is computed from
+    key is read by a clerk that reaches only the group of its shard. Looks for: a shard number that is computed from
     characters instead of bytes; a shard that never moves because it has no key that starts with a digit.
     """
     service = await Service.start(cluster, 2, A)
@@ -180,8 +184,8 @@ async def test_any_key(cluster: Cluster) -> None:
 async def test_group_comes_back(cluster: Cluster) -> None:
     """A group that left and joins again has the newest values.
 
-    Three times, a group leaves, clerks write all keys, and the group joins again. Catches: a group that kept old values
-    or an old duplicate table, and uses them again.
+    Three times, a group leaves, clerks write all keys, and the group joins again. Looks for: a group that kept old
+    values or an old duplicate table, and uses them again.
     """
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
@@ -197,14 +201,14 @@ async def test_group_comes_back(cluster: Cluster) -> None:
     await service.read_at_each_replica(ck, *service.keys)
 
 
-@graded(part="B+", points=1, within=90.0, rules="A16 B7")
+@graded(part="B+", points=1, within=90.0, rules="B7 A16")
 async def test_last_group_leaves(cluster: Cluster) -> None:
     """When the last group leaves, the data waits for the next group that joins.
 
     While there is no group, no request may be answered. Then another group joins, leaves, and joins again. Before each
-    Leave, the reply to an Append is lost. At last, the first group gets all shards back. Catches: a group that deletes
-    its data or its duplicate table although no other group can take it, or serves that copy after it has passed it on;
-    a group that continues to answer because there is no other group.
+    Leave, the reply to an Append is lost. At last, the first group gets all shards back. Looks for: a group that
+    deletes its data or its duplicate table although no other group can take it, or serves that copy after it has passed
+    it on; a group that continues to answer because there is no other group.
     """
     service = await Service.start(cluster, 2, A)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -227,7 +231,8 @@ async def test_last_group_leaves(cluster: Cluster) -> None:
         await service.check(ck, key, "D", f"{unheard.name} did one Append, before the last group left")
         await service.settle()
     values = {key: key if key != "2" else "2" + "+" * len(turns) for key in service.keys}
-    await service.check_all(ck, values)
+    with catches(lost="a group that deletes its data when it is the last to leave, or that later serves its old copy."):
+        await service.check_all(ck, values)
     if not plain_changes(cluster.parameters):
         await service.join(A)
         await service.leave(B)
@@ -240,8 +245,8 @@ async def test_group_starts_late(cluster: Cluster) -> None:
     """A group whose servers start late gets its shards then.
 
     The group joins, but its servers start two seconds later. In the meantime, another group joins and must get its
-    shards. The late group also leaves and joins again, twice. Catches: a group that tries only once to send a shard; a
-    group that stops serving, or hands over no other shards, because another group does not answer; a group that waits
+    shards. The late group also leaves and joins again, twice. Looks for: a group that tries only once to send a shard;
+    a group that stops serving, or hands over no other shards, because another group does not answer; a group that waits
     forever for a shard that now belongs to another group.
     """
     service = await ServiceWithoutTies.start(cluster, 3, A, asleep=(B,))
@@ -282,13 +287,12 @@ async def test_group_starts_late(cluster: Cluster) -> None:
 # --- moves that take long --------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B4 B15 B16")
+@graded(part="B+", points=0.5, within=120.0, rules="B15 B4 B16")
 async def test_untouched_shards_go_on(cluster: Cluster) -> None:
     """Shards that do not move are served while another cannot move.
 
     A shard is about to move, but the two groups cannot reach each other. Meanwhile clerks must be able to use all other
-    shards of both groups, but not the moving shard. Catches: a group that stops serving when there is a new
-    configuration; a group that serves a shard after it no longer belongs to the group, or before its data has arrived.
+    shards of both groups, but not the moving shard.
     """
     cluster.lose_replies_at_cuts()
     service = await Service.start(cluster, 2, A, B)
@@ -303,13 +307,17 @@ async def test_untouched_shards_go_on(cluster: Cluster) -> None:
     await service.until_leaving(shard, A)
     append, get = cluster.spawn(other.append(key, "+")), cluster.spawn(stale.get(key))
     values = {key: key + "+" for key in service.keys}
-    for untouched in service.keys:
-        if untouched != key:
-            await service.append(ck, untouched, "+")
-            await service.check(ck, untouched, values[untouched])
+    with catches(hang="a group that stops serving when there is a new configuration."):
+        for untouched in service.keys:
+            if untouched != key:
+                await service.append(ck, untouched, "+")
+                await service.check(ck, untouched, values[untouched])
     hint = f"group {B} has been cut off from group {A} since before Move({shard}, {B})"
-    await service.unanswered(append, f'Append("{key}", "+") by ck-2', hint)
-    await service.unanswered(get, f'Get("{key}") by ck-stale, which reaches only group {A},', hint, within=0.0)
+    with catches(
+        wrong="a group that serves a shard after it no longer belongs to the group, or before its data has arrived."
+    ):
+        await service.unanswered(append, f'Append("{key}", "+") by ck-2', hint)
+        await service.unanswered(get, f'Get("{key}") by ck-stale, which reaches only group {A},', hint, within=0.0)
     service.part()
     await service.finish(append, f'Append("{key}", "+") by ck-2, after the groups could reach each other again,')
     service.free(stale)
@@ -344,20 +352,23 @@ async def join_without(service: Service, ck: Clerk, other: Clerk, blocked: int, 
     await service.check_all(ck)
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B4 B8 B15 B16", symptom="hang")
+@graded(part="B+", points=0.5, within=120.0, rules="B15 B4 B8 B16", symptom="hang")
 async def test_served_as_they_arrive(cluster: Cluster) -> None:
     """A shard is served as soon as it has arrived.
 
     A third group gets shards from two other groups, but one of these two cannot reach the third group. Then the Join is
-    undone, and repeated while the other one is cut off. Catches: a group that serves none of its new shards until it
-    has all of them; a group that fetches one shard after the other.
+    undone, and repeated while the other one is cut off.
     """
     cluster.lose_replies_at_cuts()
     service = await ServiceWithoutTies.start(cluster, 3, A, B)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     await service.put_all(ck)
     before = await service.config()
-    await join_without(service, ck, other, blocked=A, reachable=B)
+    with catches(
+        hang="a group that serves none of its new shards until it has all of them; a group that fetches one shard "
+        "after the other."
+    ):
+        await join_without(service, ck, other, blocked=A, reachable=B)
     if plain_changes(cluster.parameters):
         return
     for shard in shards_of(await service.config(), C):
@@ -374,7 +385,7 @@ async def test_group_is_switched_off(cluster: Cluster) -> None:
     Group 100 leaves and must send some megabytes to two other groups. In the middle of the transfer, it can no longer
     reach one of them, but the other group must still get its shards. Then messages are lost, delayed and duplicated. As
     soon as one server of group 100 reports that all its shards are gone, the whole group is killed, together with the
-    server of each other group that got the first data. Catches: a transfer that blocks another transfer; a part of a
+    server of each other group that got the first data. Looks for: a transfer that blocks another transfer; a part of a
     shard that is lost or counted twice; a group that deletes a shard before a majority of the new group has it.
     """
     cluster.lose_replies_at_cuts()
@@ -454,15 +465,15 @@ async def use_odd_sizes(cluster: Cluster, name: str, shards: int, masters: int, 
             await cluster.kill(server)
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="A15 B13 B16")
+@graded(part="B+", points=0.5, within=120.0, rules="B13 B16 A15")
 async def test_groups_of_any_size(cluster: Cluster) -> None:
     """There may be any number of shards, masters, and servers in a group.
 
     One service has three shards and one master, and a second has sixteen shards and five masters. Each Join lists the
     servers in a different order than their command lines do. The first group has only one server, which starts last.
     Later a server of the largest group dies, and shards move although no clerk writes. The first group is shut
-    down after it has left. Catches: code that assumes a fixed number of shards, masters or servers; a shard that moves
-    only while clerks write.
+    down after it has left. Looks for: code that assumes a fixed number of shards, masters or servers; a shard that
+    moves only while clerks write.
     """
     await use_odd_sizes(cluster, "few", shards=3, masters=1, dies=0)
     await use_odd_sizes(cluster, "many", shards=16, masters=5, dies=-1)
@@ -473,7 +484,7 @@ async def test_changes_pile_up(cluster: Cluster) -> None:
     """Many configurations come while the first cannot be carried out.
 
     Two groups cannot reach each other. Meanwhile new configurations move shards back and forth between them, and each
-    group leaves and joins again. Then the links are repaired. Catches: a group that skips a configuration, or that
+    group leaves and joins again. Then the links are repaired. Looks for: a group that skips a configuration, or that
     begins with one before the previous one is complete.
     """
     service = await Service.start(cluster, 2, A, B)
@@ -509,7 +520,7 @@ async def test_groups_give_to_each_other(cluster: Cluster) -> None:
     """Two groups give shards to each other at the same time.
 
     Again and again, two master clerks exchange a shard of one group for a shard of the other, while clerks append to
-    both shards. Catches: a deadlock, in which each group waits for the other's shard or for a lock.
+    both shards.
     """
     service = await Service.start(cluster, 2)
     await service.join(A, B)  # docs/students/debugging.md shows a run that begins with both Joins in a row
@@ -536,8 +547,9 @@ async def test_groups_give_to_each_other(cluster: Cluster) -> None:
             cluster.sleep(cluster.random.uniform(0.0, 0.4)),
         )
     over.set()
-    for client, task in enumerate(busy):
-        await service.finish(task, f"the last Append by ck-{client}", service.limit(2 * ANSWER_WITHIN))
+    with catches(hang="a deadlock, in which each group waits for the other's shard or for a lock."):
+        for client, task in enumerate(busy):
+            await service.finish(task, f"the last Append by ck-{client}", service.limit(2 * ANSWER_WITHIN))
     await service.settle()
     for first, shard in enumerate((one, other)):
         expected = [count if client % 2 == first else 0 for client, count in enumerate(counts)]
@@ -549,8 +561,7 @@ async def test_requests_behind_a_configuration(cluster: Cluster) -> None:
     """A request that arrives before its shard moves is not executed after the move.
 
     Messages within each group are delayed or lost, so its servers need a long time to agree. Six clerks append to one
-    key and read it without a pause, while its shard moves back and forth. Catches: a server that checks whether its
-    group has the shard when a request arrives, but not when the request is executed.
+    key and read it without a pause, while its shard moves back and forth.
     """
     service = await Service.start(cluster, 2, A, B)
     clerks = [await service.clerk(f"ck-{client}") for client in range(6)]
@@ -575,7 +586,11 @@ async def test_requests_behind_a_configuration(cluster: Cluster) -> None:
     for client, task in enumerate(busy):
         await service.finish(task, f"the last request of ck-{client}", service.limit(2 * ANSWER_WITHIN))
     await service.settle()
-    await service.check_tokens(clerks[0], service.keys[shard], counts)
+    with catches(
+        lost="a server that checks whether its group has the shard when a request arrives, but not when the request "
+        "is executed."
+    ):
+        await service.check_tokens(clerks[0], service.keys[shard], counts)
     service.tap(Faults())
     await service.read_at_each_replica(clerks[0], service.keys[shard])
 
@@ -584,7 +599,7 @@ async def test_requests_behind_a_configuration(cluster: Cluster) -> None:
 async def test_changes_without_a_pause(cluster: Cluster) -> None:
     """Groups join and leave faster than their shards can move.
 
-    Three groups leave and join at random, while four clerks append to keys in four different shards. Catches: a group
+    Three groups leave and join at random, while four clerks append to keys in four different shards. Looks for: a group
     that stops handing over its shards after it has left; a group that asks the wrong group for a shard.
     """
     service = await ServiceWithoutTies.start(cluster, 3, A, B, C)
@@ -621,14 +636,12 @@ async def test_changes_without_a_pause(cluster: Cluster) -> None:
 # --- at most once ----------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=60.0, rules="B2 B5", symptom="wrong")
+@graded(part="B+", points=1, within=60.0, rules="B5 B2", symptom="wrong")
 async def test_retry_where_the_shard_has_moved(cluster: Cluster) -> None:
     """A retry that comes to the shard's new group is still a duplicate.
 
     An Append is executed, but its reply is lost. The shard moves, and the clerk sends the Append again. It first asks
     servers that do not serve the shard, and then a server of the new group that can get the shard only from its log.
-    Catches: a duplicate table that does not move with its shard, or that reaches only the server that receives the
-    shard; a clerk that gives a request a new number after a refusal.
     """
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
@@ -648,21 +661,26 @@ async def test_retry_where_the_shard_has_moved(cluster: Cluster) -> None:
     service.free(ck)
     await service.finish(append, f'Append("{service.keys[shard]}", "D") by ck-1')
     await service.settle()
-    await service.check(
-        await service.clerk("ck-2"), service.keys[shard], "D", "ck-1 did one Append, whose replies were lost at first"
-    )
+    with catches(
+        twice="a duplicate table that does not reach all servers of the new group; a clerk that renumbers a refused "
+        "request."
+    ):
+        await service.check(
+            await service.clerk("ck-2"),
+            service.keys[shard],
+            "D",
+            "ck-1 did one Append, whose replies were lost at first",
+        )
     await service.read_at_each_replica(ck, service.keys[shard])
 
 
-@graded(part="B+", points=1, within=90.0, rules="B1 B5")
+@graded(part="B+", points=1, within=90.0, rules="B5 B1")
 async def test_retry_after_several_moves(cluster: Cluster) -> None:
     """A retry is a duplicate, however often the shard has moved since.
 
     A Put and two Appends are executed, but their replies are lost. Another clerk writes to the same shard, which also
     holds a value of a megabyte. The shard moves twice, and two clerks retry. It returns to its first group, and the
-    third clerk retries. At the end a clerk restarts, and is then a new client. Catches: a duplicate table that gets
-    lost in the second move, when the shard returns, or in a move with several parts; a duplicate table with only one
-    entry for all clients of a shard; a restarted clerk that keeps its old name, but numbers its requests from 1 again.
+    third clerk retries. At the end a clerk restarts, and is then a new client.
     """
     service = await ServiceWithoutTies.start(cluster, 3, A, B, C)
     other, *clerks = [await service.clerk(name) for name in ("ck-1", "ck-put", "ck-append", "ck-last")]
@@ -679,17 +697,19 @@ async def test_retry_after_several_moves(cluster: Cluster) -> None:
         await service.append(other, key, "+")
     for name in service.groups[A]:
         cluster.untap(name)
-    for ck, key, write, moves in zip(clerks, keys, writes, ([B, C], [], [A]), strict=True):
-        for gid in moves:
-            await service.move(shard, gid)
-            await service.settle()
-        service.free(ck)
-        await service.finish(write, f'the write to "{key}" by {ck.name}')
-        await service.check(other, key, "D+", f"the one write of {ck.name} had taken effect before the +")
+    with catches(twice="a duplicate table that is lost in a later move, or that has one entry for all clients."):
+        for ck, key, write, moves in zip(clerks, keys, writes, ([B, C], [], [A]), strict=True):
+            for gid in moves:
+                await service.move(shard, gid)
+                await service.settle()
+            service.free(ck)
+            await service.finish(write, f'the write to "{key}" by {ck.name}')
+            await service.check(other, key, "D+", f"the one write of {ck.name} had taken effect before the +")
     await cluster.kill("ck-append")
     await cluster.restart("ck-append")
     await service.append(clerks[1], keys[1], "!")
-    await service.check(other, keys[1], "D+!", "ck-append appended the ! after its restart")
+    with catches(lost="a restarted clerk that keeps its old name, but numbers its requests from 1 again."):
+        await service.check(other, keys[1], "D+!", "ck-append appended the ! after its restart")
     await service.read_at_each_replica(other, *keys)
 
 
@@ -698,8 +718,7 @@ async def test_arriving_notes_replace_none(cluster: Cluster) -> None:
     """A duplicate table that arrives with a shard does not replace newer entries.
 
     A clerk writes to a shard of group 101. Then it writes to a shard of group 100, and the reply is lost. The shard of
-    the first write moves to group 100, and the clerk retries its second write there. Catches: a group that replaces a
-    client's newer entry by the older entry that arrives with a shard.
+    the first write moves to group 100, and the clerk retries its second write there.
     """
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
@@ -713,7 +732,8 @@ async def test_arriving_notes_replace_none(cluster: Cluster) -> None:
     for name in service.groups[A]:
         cluster.untap(name)
     await service.finish(append, f'Append("{service.keys[here]}", "D") by ck-1')
-    await service.check(ck, service.keys[here], "D", "ck-1 did one Append, whose replies were lost at first")
+    with catches(twice="a group that replaces a client's newer entry by the older entry that arrives with a shard."):
+        await service.check(ck, service.keys[here], "D", "ck-1 did one Append, whose replies were lost at first")
     await service.check(ck, service.keys[there], "first")
     await service.read_at_each_replica(ck, service.keys[here], service.keys[there])
 
@@ -723,8 +743,8 @@ async def test_wrong_group_leaves_no_trace(cluster: Cluster) -> None:
     """A refused request is executed once the group has the shard.
 
     Three clerks append to a shard that must move to group 101, and one reads it, but the two groups cannot reach each
-    other. Later the shard arrives at group 101, and then it moves back. Catches: a request that is recorded as executed
-    although it was refused; a Get that is answered before the data has arrived.
+    other. Later the shard arrives at group 101, and then it moves back. Also looks for: a Get that is answered before
+    the data has arrived.
     """
     cluster.lose_replies_at_cuts()
     service = await Service.start(cluster, 2, A, B)
@@ -751,7 +771,8 @@ async def test_wrong_group_leaves_no_trace(cluster: Cluster) -> None:
         )
     await service.finish(get, f'Get("{key}") by reader, after the groups could reach each other again,')
     await service.settle()
-    await service.check_tokens(clerks[0], key, [2] * 3)
+    with catches(lost="a request that is recorded as executed although it was refused."):
+        await service.check_tokens(clerks[0], key, [2] * 3)
     await service.move(shard, A)
     await cluster.gather(*(ck.append(key, token(client, 2)) for client, ck in enumerate(clerks)))
     await service.check_tokens(clerks[0], key, [3] * 3)
@@ -764,9 +785,8 @@ async def test_late_request_after_return(cluster: Cluster) -> None:
 
     One copy of an Append to kv-100-0 is delayed. The clerk sends the Append to another server, which executes it. The
     shard moves to the other group, where the clerk appends more, and then back. Then the delayed copy arrives. At last,
-    Gets and Puts arrive again, too. Catches: a duplicate table that is deleted when the shard leaves, and is not
-    restored when it returns; a Get that lowers or deletes its client's number there; a Put that changes nothing and is
-    not recorded.
+    Gets and Puts arrive again, too. Also looks for: a Get that lowers or deletes its client's number there; a Put that
+    changes nothing and is not recorded.
     """
     service = await Service.start(cluster, 2, A, B)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -795,6 +815,8 @@ async def test_late_request_after_return(cluster: Cluster) -> None:
         await service.append(other, key, token(1, number))
     late.release()
     await cluster.sleep(A_WHILE)
-    await service.check_tokens(other, key, [3, 2])
-    await service.check_late_copies(ck, other, service.groups[A], f"{key}c")
+    with catches(twice="a duplicate table that is deleted when the shard leaves, and is not restored when it returns."):
+        await service.check_tokens(other, key, [3, 2])
+    with catches(lost="a late copy of an earlier request that is executed again."):
+        await service.check_late_copies(ck, other, service.groups[A], f"{key}c")
     await service.read_at_each_replica(other, key, f"{key}c")

@@ -18,7 +18,7 @@ SUITE = "shardkv"
 async def test_sweep_of_an_append(cluster: Cluster) -> None:
     """Each step of an Append may be stopped while shards move.
 
-    ck-1 appends to a large shard. Catches: a request that is executed by a group that no longer has the shard; a
+    ck-1 appends to a large shard. Looks for: a request that is executed by a group that no longer has the shard; a
     table of executed requests that loses an entry when shards come and go.
     """
     stage = await Groups.start(cluster, replicated=A, large=True)
@@ -26,11 +26,11 @@ async def test_sweep_of_an_append(cluster: Cluster) -> None:
     await stage.check()
 
 
-@graded(part="B+", points=1, within=90.0, rules="B1 B2", episodes=13, long=True)
+@graded(part="B+", points=1, within=90.0, rules="B2 B1", episodes=13, long=True)
 async def test_sweep_of_a_get(cluster: Cluster) -> None:
     """Each step of a Get may be stopped while shards move.
 
-    ck-1 reads at group 100. Catches: a Get that is answered from a copy that is old, deleted, or not there yet.
+    ck-1 reads at group 100. Looks for: a Get that is answered from a copy that is old, deleted, or not there yet.
     """
     stage = await Groups.start(cluster, replicated=A)
     await stage.sweep(stage.read(stage.ck, stage.key), *stage.during_an_operation)
@@ -41,9 +41,9 @@ async def test_sweep_of_a_get(cluster: Cluster) -> None:
 async def test_sweep_of_giving_a_shard(cluster: Cluster) -> None:
     """Each step of a shard's old group may be stopped while the shard moves on.
 
-    A shard moves from group 100, which has three servers, to group 101. Meanwhile, all groups may also leave. Catches:
-    a server that falls behind and then answers, proposes or deletes something for a configuration that is long over;
-    data that is lost when the last group leaves.
+    A shard moves from group 100, which has three servers, to group 101. Meanwhile, all groups may also leave. Looks
+    for: a server that falls behind and then answers, proposes or deletes something for a configuration that is long
+    over; data that is lost when the last group leaves.
     """
     stage = await Groups.start(cluster, replicated=A)
     meanwhiles = stage.during_a_move
@@ -58,7 +58,7 @@ async def test_sweep_of_receiving_a_shard(cluster: Cluster) -> None:
     """Each step of a shard's new group may be stopped while the shard moves on.
 
     A large shard moves from group 100 to group 101, which has three servers. Meanwhile, one of these may also restart.
-    Catches: data from an earlier move that is taken for the data of a later one; a server that confirms a shard which
+    Looks for: data from an earlier move that is taken for the data of a later one; a server that confirms a shard which
     its group does not have yet.
     """
     stage = await Groups.start(cluster, replicated=B, large=True)
@@ -74,7 +74,7 @@ async def test_sweep_with_a_long_wait(cluster: Cluster) -> None:
     """Each step of a move may be stopped for ten seconds.
 
     The reply to an Append of ck-1 is lost, and its shard moves from group 100 to group 101. Until the end, ck-1 reaches
-    no group. Catches: a group that gives up on a move, and then deletes the shard or serves it without its data; a
+    no group. Looks for: a group that gives up on a move, and then deletes the shard or serves it without its data; a
     clerk that gives up, or that begins again with a new request number.
     """
     stage = await Groups.start(cluster, replicated=A)

@@ -17,7 +17,7 @@ from shardmaster_helpers import (
 )
 
 from common.protocol import Join, Leave, Move
-from labs.testing import Cluster, about, graded
+from labs.testing import Cluster, about, catches, graded
 
 SUITE = "shardmaster"
 
@@ -49,7 +49,7 @@ async def start_with_group_2(cluster: Cluster) -> Clerk:
 async def test_basic(cluster: Cluster) -> None:
     """Basic leave/join.
 
-    Two groups join, and one leaves. One Join and the Leave are repeated. Catches: groups or shards that get lost;
+    Two groups join, and one leaves. One Join and the Leave are repeated. Looks for: groups or shards that get lost;
     shards that are not divided evenly.
     """
     ck = await (await Masters.start(cluster)).clerk("mck")
@@ -74,8 +74,7 @@ async def test_basic(cluster: Cluster) -> None:
 async def test_historical_queries(cluster: Cluster) -> None:
     """Historical queries.
 
-    A clerk asks for earlier configurations again, by their numbers. Catches: configurations that share a list or dict,
-    so that a later change alters earlier ones.
+    A clerk asks for earlier configurations again, by their numbers.
     """
     masters = await Masters.start(cluster)
     ck = await masters.clerk("mck")
@@ -85,8 +84,9 @@ async def test_historical_queries(cluster: Cluster) -> None:
         seen.append(await ck.query())
     with ck.about_config():
         expect_groups(seen[-1], [2])
-    for config in seen:
-        await ck.expect(config.num, config, "an earlier Query gave that")
+    with catches(wrong="configurations that share a list or dict, so that a later change alters earlier ones."):
+        for config in seen:
+            await ck.expect(config.num, config, "an earlier Query gave that")
 
 
 @graded(part="A", points=1, within=180.0, rules="A4", unhurried=True, symptom="wrong")
@@ -94,23 +94,23 @@ async def test_move(cluster: Cluster) -> None:
     """Move.
 
     Group 2 has all shards, and two more groups join. The test moves the first half of the shards to one of them, and
-    the second half to the other. Then both leave. Catches: a Move that does nothing, makes no new configuration, or
-    also moves other shards.
+    the second half to the other. Then both leave.
     """
     ck = await start_with_group_2(cluster)
     await ck.join(503, "3a", "3b", "3c")
     await ck.join(504, "4a", "4b", "4c")
-    for move in moves(cluster):
-        before = await ck.query()
-        await ck.do(move)
-        if before.shards[move.shard] != move.gid and (after := await ck.query()).num <= before.num:
-            with ck.about_config(move.shard):
-                raise AssertionError(
-                    f"Query(-1) after {said(move)} gave configuration {after.num}, expected more than {before.num}"
-                )
-    config = await ck.query()
-    with ck.about_config():
-        expect_shards(config, [move.gid for move in moves(cluster)], "the only Move of this shard named that group")
+    with catches(wrong="a Move that does nothing, makes no new configuration, or also moves other shards."):
+        for move in moves(cluster):
+            before = await ck.query()
+            await ck.do(move)
+            if before.shards[move.shard] != move.gid and (after := await ck.query()).num <= before.num:
+                with ck.about_config(move.shard):
+                    raise AssertionError(
+                        f"Query(-1) after {said(move)} gave configuration {after.num}, expected more than {before.num}"
+                    )
+        config = await ck.query()
+        with ck.about_config():
+            expect_shards(config, [move.gid for move in moves(cluster)], "the only Move of this shard named that group")
     for gid in (503, 504):
         await ck.leave(gid)
 
@@ -132,7 +132,7 @@ async def test_concurrent(cluster: Cluster) -> None:
     """Concurrent leave/join.
 
     Ten groups join at the same time, while ten others join and leave. Group 1 has left before, and group 2 is still
-    there. Catches: a change that is lost because another master made a configuration with the same number at the same
+    there. Looks for: a change that is lost because another master made a configuration with the same number at the same
     time.
     """
     ck = await start_with_group_2(cluster)
@@ -145,8 +145,7 @@ async def test_min(cluster: Cluster) -> None:
     """Min advances after joins.
 
     A clerk makes the changes of the earlier tests, with two Queries after each. Then ten groups join at the same time,
-    while ten others join and leave. Within ten seconds, Min() must be above 0 at all masters. Catches: masters that
-    never call Done(), so that Paxos cannot forget anything.
+    while ten others join and leave. Within ten seconds, Min() must be above 0 at all masters.
     """
     masters = await Masters.start(cluster)
     ck = await masters.clerk("mck")
@@ -156,15 +155,16 @@ async def test_min(cluster: Cluster) -> None:
         await ck.query()
     await ten_groups(masters)
     await ck.query()
-    for name in masters.names:
-        await masters.until_forgotten(name, 0, "does each master call Done()?")
+    with catches(hang="masters that never call Done(), so that Paxos cannot forget anything."):
+        for name in masters.names:
+            await masters.until_forgotten(name, 0, "does each master call Done()?")
 
 
 @graded(part="A", points=1, within=180.0, rules="A3", unhurried=True, symptom="wrong")
 async def test_minimal_after_joins(cluster: Cluster) -> None:
     """Minimal transfers after joins.
 
-    There are ten groups, and five new groups join. Catches: a master that moves shards between old groups.
+    There are ten groups, and five new groups join.
     """
     masters = await Masters.start(cluster)
     ck = await masters.clerk("mck")
@@ -175,21 +175,21 @@ async def test_minimal_after_joins(cluster: Cluster) -> None:
     for gid in range(11, 16):
         await ck.join(gid)
     after = await ck.query()
-    for shard, gid in enumerate(after.shards):
-        if gid in old and gid != before.shards[shard]:
-            with ck.about_config(shard), about(answers=[after, before], is_computation=True):
-                raise AssertionError(
-                    f"shard {shard} moved from group {before.shards[shard]} to group {gid}, although only groups 11 to "
-                    f"15 joined"
-                )
+    with catches(wrong="a master that moves shards between old groups."):
+        for shard, gid in enumerate(after.shards):
+            if gid in old and gid != before.shards[shard]:
+                with ck.about_config(shard), about(answers=[after, before], is_computation=True):
+                    raise AssertionError(
+                        f"shard {shard} moved from group {before.shards[shard]} to group {gid}, although only "
+                        f"groups 11 to 15 joined"
+                    )
 
 
 @graded(part="A", points=1, within=180.0, rules="A3", unhurried=True, symptom="wrong")
 async def test_minimal_after_leaves(cluster: Cluster) -> None:
     """Minimal transfers after leaves.
 
-    There are ten groups. Five more join, and then leave again. Catches: a master that takes shards away from a group
-    that stays.
+    There are ten groups. Five more join, and then leave again.
     """
     masters = await Masters.start(cluster)
     ck = await masters.clerk("mck")
@@ -203,13 +203,14 @@ async def test_minimal_after_leaves(cluster: Cluster) -> None:
     for gid in range(11, 16):
         await ck.leave(gid)
     after = await ck.query()
-    for shard, gid in enumerate(before.shards):
-        if gid in old and gid != after.shards[shard]:
-            with ck.about_config(shard), about(answers=[after, before], is_computation=True):
-                raise AssertionError(
-                    f"shard {shard} moved from group {gid} to group {after.shards[shard]}, although only groups 11 to "
-                    f"15 left"
-                )
+    with catches(wrong="a master that takes shards away from a group that stays."):
+        for shard, gid in enumerate(before.shards):
+            if gid in old and gid != after.shards[shard]:
+                with ck.about_config(shard), about(answers=[after, before], is_computation=True):
+                    raise AssertionError(
+                        f"shard {shard} moved from group {gid} to group {after.shards[shard]}, although only "
+                        f"groups 11 to 15 left"
+                    )
 
 
 @graded(part="A", points=1, within=300.0, rules="A3 A10", unhurried=True)
@@ -217,8 +218,8 @@ async def test_concurrent_and_failure(cluster: Cluster) -> None:
     """Concurrent leave/join, failure.
 
     Twenty clients each let two groups join, and one leave. Each request goes to sm-1 or sm-2, at random. When the first
-    client is done, nobody can call sm-0 any more. In the end there are more groups than shards. Catches: a master that
-    fails if a group has no shard; a master that waits for all others.
+    client is done, nobody can call sm-0 any more. In the end there are more groups than shards. Looks for: a master
+    that fails if a group has no shard; a master that waits for all others.
     """
     masters = await Masters.start(cluster)
     ck = await masters.clerk("mck")
@@ -237,8 +238,7 @@ async def test_concurrent_and_failure(cluster: Cluster) -> None:
 async def test_fresh_query(cluster: Cluster) -> None:
     """Query() returns latest configuration.
 
-    No master can call sm-0, but it can call the others. sm-1 answers a Join, and then sm-0 gets a Query. Catches: a
-    master that answers a Query from its own data without an agreement.
+    No master can call sm-0, but it can call the others. sm-1 answers a Join, and then sm-0 gets a Query.
     """
     masters = await Masters.start(cluster)
     at = await masters.clerk_each()
@@ -246,8 +246,10 @@ async def test_fresh_query(cluster: Cluster) -> None:
         cluster.cut(name, "sm-0")
     await at[1].join(1001, "sm-1")
     config = await at[0].query()
-    if 1001 not in config.groups:
-        with at[0].about_config():
-            raise AssertionError(
-                f"Query(-1) by {at[0].name} gave configuration {config.num} without group 1001, whose Join was answered"
-            )
+    with catches(wrong="a master that answers a Query from its own data without an agreement."):
+        if 1001 not in config.groups:
+            with at[0].about_config():
+                raise AssertionError(
+                    f"Query(-1) by {at[0].name} gave configuration {config.num} without group 1001, whose Join "
+                    "was answered"
+                )

@@ -105,6 +105,6 @@ async def test_generated(cluster: Cluster) -> None:
     """Generated scenarios for the shard masters.
 
     Faults of links last while clerks change the configuration and retry at other masters, and while masters die and
-    restart. Catches: mistakes that need several events in a certain order.
+    restart. Looks for: mistakes that need several events in a certain order.
     """
     await MastersPlayer(cluster).play()

@@ -4,7 +4,7 @@ from shardmaster_answers import check_answers, check_masters
 from shardmaster_helpers import Masters, expect_groups
 
 from common.protocol import Leave, Min
-from labs.testing import A_WHILE, Cluster, Faults, about, graded
+from labs.testing import A_WHILE, Cluster, Faults, about, catches, graded
 
 SUITE = "shardmaster"
 
@@ -14,7 +14,7 @@ async def test_any_master_may_die(cluster: Cluster) -> None:
     """The configurations survive the death of any one master.
 
     A group joins, and one of three masters dies. A new clerk lets a second group join, and must find both. The test
-    does this three times with new masters, and kills another one each time. Catches: configurations that only one
+    does this three times with new masters, and kills another one each time. Looks for: configurations that only one
     master has; masters or clerks that cannot go on without a certain master.
     """
     for number in range(3):
@@ -72,8 +72,7 @@ async def test_masters_hear_nothing(cluster: Cluster) -> None:
 async def test_min_waits_for_a_dead_master(cluster: Cluster) -> None:
     """Min does not advance while a master is dead.
 
-    sm-2 dies, and a clerk makes ten changes. Min() at sm-0 must not follow ten more. Catches: a Min() that ignores the
-    Done() values of other masters.
+    sm-2 dies, and a clerk makes ten changes. Min() at sm-0 must not follow ten more.
     """
     masters = await Masters.start(cluster)
     ck = await masters.clerk("mck", 0, 1)
@@ -90,11 +89,14 @@ async def test_min_waits_for_a_dead_master(cluster: Cluster) -> None:
     config = await ck.query()
     with ck.about_config():
         expect_groups(config, [11])
-    if found[1] - found[0] >= 5:  # it may still pass the few instances that sm-2 had applied, because it may rise late
-        with about(asked="sm-0", request="Min", servers=["sm-2"], answers=reversed(mins)):
-            raise AssertionError(
-                f"Min() at sm-0 rose from {found[0]} to {found[1]} during ten more changes, although sm-2 is dead"
-            )
+    with catches(wrong="a Min() that ignores the Done() values of other masters."):
+        if (
+            found[1] - found[0] >= 5
+        ):  # it may still pass the few instances that sm-2 had applied, because it may rise late
+            with about(asked="sm-0", request="Min", servers=["sm-2"], answers=reversed(mins)):
+                raise AssertionError(
+                    f"Min() at sm-0 rose from {found[0]} to {found[1]} during ten more changes, although sm-2 is dead"
+                )
 
 
 @graded(part="A+", points=0.5, within=90.0, rules="A9 A11", symptom="wrong")
@@ -102,8 +104,7 @@ async def test_retry_at_a_restarted_master(cluster: Cluster) -> None:
     """A master that lost its memory does not execute a retry again.
 
     A Leave is executed, but its reply is lost, and the group joins again. Then sm-2 restarts, and the clerk retries the
-    Leave there first. sm-2 need not answer, but all masters that do must still have the group. Catches: a restarted
-    master that fetches the configurations from the others, but not the duplicate table.
+    Leave there first. sm-2 need not answer, but all masters that do must still have the group.
     """
     masters = await Masters.start(cluster)
     ck, other = await masters.clerk("mck-1"), await masters.clerk("mck-2", 1)
@@ -124,4 +125,7 @@ async def test_retry_at_a_restarted_master(cluster: Cluster) -> None:
     await cluster.finishes(leave, 2 * A_WHILE)
     masters.corner(ck, 1)
     await masters.finish(leave, "Leave(1) by mck-1, which could reach sm-1,")
-    await check_masters(masters, restarted=["sm-2"])
+    with catches(
+        wrong="a restarted master that fetches the configurations from the others, but not the duplicate table."
+    ):
+        await check_masters(masters, restarted=["sm-2"])

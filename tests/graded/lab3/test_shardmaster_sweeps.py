@@ -18,8 +18,8 @@ SUITE = "shardmaster"
 async def test_sweep_of_a_move(cluster: Cluster) -> None:
     """Each step of a Move may be stopped while the other masters go on.
 
-    ck-1 moves a shard, and another clerk may move it back. Catches: a Move that is executed again, or that is answered
-    although another operation has taken its place in the log.
+    ck-1 moves a shard, and another clerk may move it back. Looks for: a Move that is executed again, or that is
+    answered although another operation has taken its place in the log.
     """
     stage = await Configurations.start(cluster)
     await stage.move_from_now_on()
@@ -31,7 +31,7 @@ async def test_sweep_of_a_move(cluster: Cluster) -> None:
 async def test_sweep_of_a_leave(cluster: Cluster) -> None:
     """Each step of a Leave that changes nothing may be stopped while the other masters go on.
 
-    ck-1 lets group 99 leave, which does not exist. Another clerk may let it join. Catches: a request that is executed
+    ck-1 lets group 99 leave, which does not exist. Another clerk may let it join. Looks for: a request that is executed
     again because it had no effect the first time.
     """
     stage = await Configurations.start(cluster)
@@ -43,8 +43,8 @@ async def test_sweep_of_a_leave(cluster: Cluster) -> None:
 async def test_sweep_of_a_query(cluster: Cluster) -> None:
     """Each step of a Query may be stopped while the other masters go on.
 
-    ck-1 asks sm-0 for the newest configuration. Meanwhile, a master may also restart. Catches: a Query that is answered
-    from a state that is older than the Query; a master that votes although it has lost its memory.
+    ck-1 asks sm-0 for the newest configuration. Meanwhile, a master may also restart. Looks for: a Query that is
+    answered from a state that is older than the Query; a master that votes although it has lost its memory.
     """
     stage = await Configurations.start(cluster)
     await stage.sweep(stage.ask(NEWEST), *stage.meanwhiles, *stage.restarts)
@@ -55,7 +55,7 @@ async def test_sweep_of_a_query(cluster: Cluster) -> None:
 async def test_sweep_with_a_long_wait(cluster: Cluster) -> None:
     """Each step of a Join may be stopped for ten seconds.
 
-    ck-1 lets group 99 join, and another clerk may let it leave. Catches: a clerk or master that gives up after some
+    ck-1 lets group 99 join, and another clerk may let it leave. Looks for: a clerk or master that gives up after some
     tries, or that begins again with a new request number; a table of executed requests whose entries expire.
     """
     stage = await Configurations.start(cluster)
