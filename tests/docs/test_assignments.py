@@ -46,7 +46,7 @@ def test_an_assignment_has_the_rules_of_its_tests_and_names_the_essential_ones(s
     grades = [item.grade for item in graded_items(inherited_course(), suite).values()]
     reused = titles("lab2_kvpaxos") if suite.name == "kvraft" else set()  # these name no rules
     own = [grade for grade in grades if grade.title not in reused]
-    assert not [grade.title for grade in own if not (grade.catches and grade.rules and rules >= {*grade.rules})]
+    assert not [grade.title for grade in own if not (grade.rules and rules >= {*grade.rules})]
     essential = [grade.title for grade in grades if grade.essential]
     assert len(essential) in ((0,) if suite.name == "viewservice" else (1, 2))
     assert not [title for title in essential if title not in text]

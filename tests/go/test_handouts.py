@@ -9,9 +9,10 @@ import yaml
 
 from labs import starter
 from labs.course import read_course
+from labs.course.rule_statements import rule_statements
 from labs.go import go_submission, hint_translation
 from labs.handout import autograders, handout
-from labs.runner.selection import select
+from tests.lab_helpers.hints import hints_of_our_labs
 
 COURSE = read_course("")
 
@@ -41,8 +42,11 @@ def test_no_handout_has_the_solution_in_go(tmp_path):
 
 
 def test_no_hint_for_go_has_the_words_of_python():
-    hints = [item.grade.hint for item in select(COURSE, ["lab1", "lab2", "lab3"])]
-    assert all(any(python in hint for hint in hints) for python in hint_translation.GO_TERMS)
+    hints = hints_of_our_labs()
+    assert any(python in hint for hint in hints for python in hint_translation.GO_TERMS)
+    hints += [
+        line for name in ("lab1", "lab2", "lab3") for line in rule_statements(COURSE, COURSE.known[name]).values()
+    ]
     of_python = re.compile(r"\b(await|asyncio|coroutine|host\.\w+|CallFailed|dict|tuple|None|exception)\b")
     assert not [hint for hint in hints if of_python.search(hint_translation.translate_hint("go", hint))]
 

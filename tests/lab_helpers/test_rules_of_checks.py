@@ -91,7 +91,7 @@ def test_each_failed_check_of_each_test_names_a_rule_of_its_course(lab, edition)
     known = set(re.findall(r"\*\*([A-Z]\d+)\.", (ROOT / ASSIGNMENTS[f"tests/graded/{lab}"]).read_text()))
     known -= course.dropped_rules(course.known[lab])
     for item, symptom, cause in product(select(course, [lab]), ("wrong", "hang"), ("", "no start")):
-        hint = item.hint_for(Finding(symptom=symptom, cause=cause))
-        named = set(re.findall(r"\b[AB]\d+\b", hint.rpartition("rule")[2]))
+        lines = item.rules_for(Finding(symptom=symptom, cause=cause))
+        named = {re.match(r"Rule (\w+): ", line)[1] for line in lines}
         assert named, (item.key, symptom, cause)
-        assert named <= known, (item.key, hint)
+        assert named <= known, (item.key, lines)

@@ -38,6 +38,13 @@ def test_a_ticker_that_waits_for_a_mutex_is_shown() -> None:
     assert "without releasing a lock" in text
 
 
+def test_a_loop_that_a_working_handler_shuts_out_comes_first() -> None:
+    loop = Task("tick", [CodeLine("server.go", 5, "tick")], False, goroutine_stacks.LOCKING)
+    queued = handler(9, goroutine_stacks.LOCKING)
+    assert shown(queued, handler(77, goroutine_stacks.CALLING), loop).startswith("  px-0: a goroutine waits")
+    assert shown(queued, loop).startswith("  px-0 has not answered Get")
+
+
 def test_handlers_that_queue_for_a_mutex_leave_room_for_its_holder() -> None:
     text = shown(
         *(handler(line, goroutine_stacks.LOCKING) for line in range(9)), handler(77, goroutine_stacks.SLEEPING)

@@ -315,13 +315,17 @@ class Service(Asking):
             if after == before and server == before.primary:
                 raise AssertionError(f"{server}, the primary, answered a Put that its backup could not confirm")
             if after == before:
-                raise AssertionError(f"{server}, the backup, answered {what}, but only the primary may answer clerks")
+                with about(rules="B4"):
+                    raise AssertionError(
+                        f"{server}, the backup, answered {what}, but only the primary may answer clerks"
+                    )
             await self.check(ck, "alone", "1", f"{server} answered that Put while it could not reach the other server")
             if cluster.parameters.get("timeouts", True):
-                raise AssertionError(
-                    f"{server} answered {what}, and the view changed from {before} to {after}, although both servers "
-                    f"could reach the view service. Do Pings continue while an operation waits (rule B12)?"
-                )
+                with about(rules="B12"):
+                    raise AssertionError(
+                        f"{server} answered {what}, and the view changed from {before} to {after}, although both "
+                        "servers could reach the view service. Do Pings continue while an operation waits (rule B12)?"
+                    )
 
     async def kill_primary(self, name: str = "", after_put: bool = True) -> View:
         """Kill the primary, wait until its backup has become primary, and return that view.

@@ -99,7 +99,7 @@ async def test_frees_log_memory(cluster: Cluster) -> None:
         await service.put(clerk, "a", "aa")
         await service.check(clerk, "a", "aa")
     allowed = 10 * MEGABYTE + (10 * MEGABYTE if is_exact else slack(cluster))
-    hint = "only ten values of a megabyte are needed. Are old ones in the Paxos log, a copy, or the duplicate table?"
+    hint = "only ten values of a megabyte are needed"
     with catches(
         hang="a server that never calls Done(), or calls it much too late; a second log; old values that are kept in "
         "the duplicate table."

@@ -427,6 +427,7 @@ async def test_lagging_server_catches_up(cluster: Cluster) -> None:
     kv-2 is cut off and misses ten or more Puts of a megabyte, which the other two servers must keep for it. Then it is
     connected again, and no clerk sends it a request. kv-2 must still catch up soon, so that the others can forget the
     Puts. In real processes, that counts only for Python on Linux. In the end, a clerk reads the last value at kv-2.
+    Looks for: a server that catches up only when it gets a request; servers that never forget.
     """
     service = await Service.start(cluster, 3)
     ck = await service.clerk("ck-1", 0, 1)
@@ -450,22 +451,21 @@ async def test_lagging_server_catches_up(cluster: Cluster) -> None:
         for number in 2 * numbers:
             await service.put(at[number], "b", "")
 
-    with catches(hang="a server that catches up only when it gets a request; servers that never forget."):
-        if not await catches_up(cluster, "kv-2", ["kv-0", "kv-1"], is_freed, lambda: put_at(0, 1)):
-            grown = growth(before, cluster.memory("kv-0"))
-            await put_at(0, 1, 2)  # to see which of the rules is broken
-            await cluster.sleep(A_WHILE)
-            cause = (
-                "It freed them only after kv-2 had got requests. Does kv-2 catch up by itself (rule B4), and do its "
-                "replies carry its Done value (rule A14)?"
-                if await is_freed()
-                else "Requests to all servers did not free them either. Are old Puts ever forgotten (rule B5)?"
+    if not await catches_up(cluster, "kv-2", ["kv-0", "kv-1"], is_freed, lambda: put_at(0, 1)):
+        grown = growth(before, cluster.memory("kv-0"))
+        await put_at(0, 1, 2)  # to see which of the rules is broken
+        await cluster.sleep(A_WHILE)
+        cause = (
+            "It freed them only after kv-2 had got requests. Does kv-2 catch up by itself (rule B4), and do its "
+            "replies carry its Done value (rule A14)?"
+            if await is_freed()
+            else "Requests to all servers did not free them either. Are old Puts ever forgotten (rule B5)?"
+        )
+        with about(servers=["kv-0", "kv-2"]):
+            raise NotInTime(
+                f"long after kv-2 was connected again, kv-0 used {grown:,} bytes more than before the partition, "
+                f"expected {allowed:,} more at most. {cause}"
             )
-            with about(servers=["kv-0", "kv-2"]):
-                raise NotInTime(
-                    f"long after kv-2 was connected again, kv-0 used {grown:,} bytes more than before the partition, "
-                    f"expected {allowed:,} more at most. {cause}"
-                )
     await service.check(await service.clerk("ck-2", 2), "a", last, "that was put last")
 
 

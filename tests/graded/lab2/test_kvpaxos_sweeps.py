@@ -70,8 +70,8 @@ class StoreWithNewKey(Store):
     async def others_write_and_read(self) -> None:
         """Write at another server, also to a new key. Then read both keys at the slow one.
 
-        Catches: a server that answers from an old state, even if only for a key that it does not have; a server that
-        skips or repeats an operation when another one takes its instance.
+        Catches: a server that answers from an old state, or that skips or repeats an operation when another one takes
+        its instance.
         """
         await super().others_write_and_read()
         slow, rival, _ = self._cast

@@ -785,11 +785,10 @@ class Masters(Waiting):
             check_history(configs, self.asked)
         with at[0].about_config(), about(rules="A1 A2", answers=[configs[-1], newest]):
             expect_config(f"Query({newest.num}) by {at[0].name}", configs[-1], newest, "its Query(-1) gave that")
-        unordered = "a dict or set" if self.cluster.language == "python" else "a map"
         hint = f"{at[0].name} got that"
         for ck in at[1:]:
             with about(servers=[at[0].name]):
-                await ck.expect_history(configs, f"{hint}. Does your result depend on the order of {unordered}?")
+                await ck.expect_history(configs, hint)
                 if not may_grow:
                     await ck.expect(-1, newest, hint)
         return configs
@@ -807,8 +806,7 @@ class Masters(Waiting):
         """
         away, ck = self.names[number], await self.clerk_at((number + 1) % len(self.names))
         await self.cluster.cut_off(away, self.names)
-        hint = f"that was the answer before {away} was cut off. Do all replicas break ties in the same way?"
-        await ck.expect_history(configs, hint)
+        await ck.expect_history(configs, f"that was the answer before {away} was cut off")
         self.cluster.partition(self.names)
 
     async def check_restarted(self, name: str, configs: Sequence[Config]) -> None:

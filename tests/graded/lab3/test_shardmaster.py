@@ -157,7 +157,7 @@ async def test_min(cluster: Cluster) -> None:
     await ck.query()
     with catches(hang="masters that never call Done(), so that Paxos cannot forget anything."):
         for name in masters.names:
-            await masters.until_forgotten(name, 0, "does each master call Done()?")
+            await masters.until_forgotten(name, 0, "many changes have been answered since")
 
 
 @graded(part="A", points=1, within=180.0, rules="A3", unhurried=True, symptom="wrong")
