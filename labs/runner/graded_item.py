@@ -88,8 +88,11 @@ class GradedItem:
         """Return a line for each rule that the failed check is about, the most specific first."""
         if not _is_check(finding):
             return []
+        # A shared check lists every rule that can make it fail. Those that the test is about are the likeliest.
+        planned_rules = self._planned(finding).rules
+        check_rules = sorted(self._kept(finding.subject.rules), key=lambda rule: rule not in planned_rules)
         lines = []
-        for rule in self._kept(finding.subject.rules) or self._kept(self._rules_of_test_and_suite(finding)):
+        for rule in check_rules or self._kept(self._rules_of_test_and_suite(finding)):
             statement = self.statements.get(rule)
             lines.append(f"Rule {rule}: {statement}" if statement else f"Rule {rule}")
         return lines

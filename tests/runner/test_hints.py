@@ -106,7 +106,7 @@ def test_the_rules_that_the_course_has_dropped_are_left_out():
 
 def test_a_check_with_its_own_rules_keeps_the_hint_only_if_it_shares_one_with_the_test():
     assert shown(item(), breach("A11", "A12", hint="a late vote.")) == ("", "A11 A12")
-    assert shown(item(), breach("A12", "A2")) == (HINT, "A12 A2")
+    assert shown(item(), breach("A12", "A2")) == (HINT, "A2 A12")
 
 
 def test_in_a_sweep_the_rules_of_a_check_are_compared_with_those_of_the_episode():

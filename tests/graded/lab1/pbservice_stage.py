@@ -51,7 +51,7 @@ class Pair(StoreStage):
         {
             "the_clerks_go_on": "B2 B3 B9",
             "the_primary_is_replaced_without_knowing": "B3 B4 B9",
-            "the_primary_is_replaced_and_its_backup_is_backup_again": "B4 B9",
+            "the_primary_is_replaced_and_its_backup_is_backup_again": "B3 B4 B9",
             "the_primary_is_replaced_and_hears_of_it": "B3 B8 B9",
             "primary_and_backup_swap_roles": "B4 B5 B9",
             "primary_and_backup_swap_roles_twice": "B5 B9",
@@ -226,7 +226,7 @@ class Pair(StoreStage):
     async def the_primary_is_replaced_and_its_backup_is_backup_again(self) -> None:
         """Replace the primary, and write. Then let the new primary and its new backup swap roles.
 
-        Catches: a backup that obeys a message from the primary of an older view, because it is backup again.
+        Catches: an old primary that answers alone; a backup that obeys the primary of an older view.
         """
         await self.service.add_server()
         await self._cut_off((await self._view()).primary)

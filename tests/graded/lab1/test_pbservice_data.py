@@ -199,8 +199,7 @@ async def test_retried_append_reaches_backup(cluster: Cluster) -> None:
     """A retried Append reaches the backup, too.
 
     For a second and a half, everything that pb-1 sends to pb-2 is lost. So a retry and an Append by another clerk may
-    be waiting at the same time when the link is repaired. Then pb-1 is killed, to see what pb-2 has. Also looks for: a
-    primary that forwards the new value instead of the Append.
+    be waiting at the same time when the link is repaired. Then pb-1 is killed, to see what pb-2 has.
     """
     service = await Service.start(cluster, 2)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -216,7 +215,8 @@ async def test_retried_append_reaches_backup(cluster: Cluster) -> None:
     await service.kill_primary("pb-1")
     value = await service.get(ck, "k")
     with catches(
-        lost="a primary that does not forward a retry, because it has already recorded the operation as executed."
+        lost="a primary that does not repeat a forward that has failed, not even when the clerk retries.",
+        twice="a primary that forwards the new value instead of the Append.",
     ):
         expect_letters(ck, "k", value, "RS", "both Appends were answered before pb-1 was killed")
 
