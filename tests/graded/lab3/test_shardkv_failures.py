@@ -773,7 +773,7 @@ async def test_late_data_of_a_shard(cluster: Cluster) -> None:
     ck = await service.clerk("ck-1")
     first, *others = service.groups[B]
     outsiders = [*service.masters, *service.groups[A]]
-    with catches(lost="a group that takes late data of an earlier move for that of the current one."):
+    with catches(lost="a group that applies a late copy of a shard's data, from this move or from an earlier one."):
         for moves_again in False, True:
             shard = await service.shard_at(A)
             key = service.keys[shard]
