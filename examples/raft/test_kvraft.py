@@ -190,7 +190,7 @@ async def test_server_catches_up_from_a_snapshot(cluster: Cluster) -> None:
 async def test_service_in_a_storm(cluster: Cluster) -> None:
     """The service stays linearizable in a storm with restarts.
 
-    Catches: mistakes that no other test looks for.
+    Looks for: mistakes that no other test looks for.
     """
     service = await Service.start(cluster, 5, disks=True)
     clerks = [await service.clerk(f"ck-{client}") for client in range(5)]

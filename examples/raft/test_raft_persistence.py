@@ -138,7 +138,7 @@ async def storm(group: Group, faults: Faults | None = None) -> None:
 async def test_storm(cluster: Cluster) -> None:
     """Five peers stay safe in a storm of partitions, pauses and restarts.
 
-    Catches: mistakes that no other test looks for.
+    Looks for: mistakes that no other test looks for.
     """
     async with peers(cluster, 5, disks=True) as group:
         await storm(group)

@@ -88,7 +88,7 @@ async def test_snapshot_after_a_restart(cluster: Cluster) -> None:
 async def test_snapshot_after_a_restart_unreliable(cluster: Cluster) -> None:
     """A peer that was dead gets a snapshot, while messages get lost.
 
-    Catches: mistakes that need a restart and a lost message together.
+    Looks for: mistakes that need a restart and a lost message together.
     """
     await fall_behind(cluster, UNRELIABLE, by_dying=True)
 

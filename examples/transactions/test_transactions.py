@@ -647,7 +647,7 @@ async def test_attack(cluster: Cluster) -> None:
     once, shards move, a group leaves, a group is cut off, and servers are killed, paused and cut off. A group may also
     join again. When the faults end, everything must finish.
 
-    Catches: mistakes that need several faults at once.
+    Looks for: mistakes that need several faults at once.
     """
     store, _ = await start(cluster, 3)
     keys, over, random = list("stuvwxyz"), asyncio.Event(), cluster.random_of("faults")

@@ -8,7 +8,7 @@ from labs.cluster.grading import GradingInfo
 from labs.grade.ledger import grades
 from labs.grade.output import class_page, github_actions, student_page
 from labs.scoring.points import cap_explanations, max_points, total
-from labs.scoring.results import Attempt, result_with_status
+from labs.scoring.results import Attempt, Failure, result_with_status
 from tests.commands import lab
 
 LIMIT = 'paxos gives 5 points instead of 8, because the essential test "Survives" fails, which limits it to half'
@@ -85,6 +85,16 @@ def test_the_pages_show_who_fails_an_essential_test():
     assert "one-copy" in section
     assert "three-copies" not in section
     assert "5 of 10 points" in student_page.page(both[0], "index.html")
+
+
+def test_the_page_of_a_student_has_the_rules_and_the_hint_unless_the_test_is_hidden():
+    ran = attempts()
+    ran[0].failure = Failure("wrong", 1, "", "", catches="one copy.", rules=["Rule A2: Keep two."])
+    grade = grade_with("a", "failed")
+    grade.tests = grades.test_grades(attempts(), ran, {}, "")
+    page = student_page.page(grade, "index.html")
+    assert page.index("Rule A2: Keep two.") < page.index("Hint: one copy.")
+    assert grade.tests[0].without_details().rules == []
 
 
 def test_services_that_add_up_the_tests_themselves_get_the_limited_points():

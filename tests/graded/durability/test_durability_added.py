@@ -579,7 +579,7 @@ async def test_attack_on_disks(cluster: Cluster) -> None:
 
     One server loses its disk while another one dies. Before and after that, the seed chooses failures, several at the
     same time: servers die, restart and are paused, links fail, and disks are slow, full or cannot sync. No answer may
-    contradict an earlier one. After the failures, all requests must be answered. Catches: mistakes that need two
+    contradict an earlier one. After the failures, all requests must be answered. Looks for: mistakes that need two
     failures at the same time.
     """
     random = cluster.random

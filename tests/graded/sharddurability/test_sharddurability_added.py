@@ -188,7 +188,8 @@ async def test_attack_on_shards_and_disks(cluster: Cluster) -> None:
     While shards move, a master or server loses its disk, and another one of its group dies. Before and after that, the
     seed chooses failures, several at the same time: masters and servers die, restart and are paused, links fail, and
     disks are slow, full or cannot sync. No answer may contradict an earlier one. After the failures, all requests must
-    be answered, and each shard must be served by its group. Catches: mistakes that need two failures at the same time.
+    be answered, and each shard must be served by its group. Looks for: mistakes that need two failures at the same
+    time.
     """
     random = cluster.random
     service = DurableShards(cluster, random.choice([2, 2, 3]))
