@@ -30,7 +30,7 @@ def rule_statements(course: Course, lab: Lab) -> dict[str, str]:
     # If several pages define a number, the page of an optional part wins for that part, and README.md for the lab.
     own_page = README if lab == main else Path(f"{lab.name.upper()}.md")
     texts = []
-    for name in sorted(pages, key=lambda name: (name == own_page, (name == README) == (lab == main))):
+    for name in sorted(pages, key=lambda name: name == own_page):
         text = _read(pages[name])
         texts.append(_adapted(text, course, main) if name == README else text)
     if lab != main:

@@ -1,8 +1,10 @@
 """A failure quotes a rule with the first sentence that the official assignment of the course has for it."""
 
 import re
+from dataclasses import replace as replace_fields
 
 import pytest
+from msgspec.structs import replace
 
 from labs import starter
 from labs.course import editions, inherited_course, read_course
@@ -53,3 +55,16 @@ def test_an_edition_has_the_statements_of_the_assignment_that_it_hands_out(editi
 def test_a_passage_changes_the_statement():
     course = read_course(str(editions.file_of("eecs491")))
     assert "returns only when" in rule_statements(course, course.known["lab3"])["B3"]
+
+
+def test_a_lab_and_its_optional_part_each_prefer_their_own_page(tmp_path):
+    """In a handout, the pages of both are in the lab's skeleton."""
+    course = inherited_course()
+    package = tmp_path / course.known["lab2"].package
+    package.mkdir()
+    (package / "README.md").write_text("- **A1.** Of the lab.\n- **A2.** Shared.")
+    (package / "DURABILITY.md").write_text("- **A1.** Of the part.")
+    lab, part = replace(course.known["lab2"], skeleton=tmp_path), course.known["durability"]
+    handout = replace_fields(course, labs=(lab, part))
+    assert rule_statements(handout, lab)["A1"] == "Of the lab."
+    assert rule_statements(handout, part) == {"A1": "Of the part.", "A2": "Shared."}

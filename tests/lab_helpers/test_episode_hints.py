@@ -9,7 +9,7 @@ from labs import starter
 from labs.cluster.grading import catches_of
 from labs.course import inherited_course
 from labs.runner.discovery import graded_items
-from labs.testing import Stage
+from labs.testing import Episode, Stage
 from tests.simulating import run
 
 COURSE = inherited_course()
@@ -25,12 +25,15 @@ def rules_of(suite):
 
 @pytest.mark.parametrize("suite", SUITES, ids=lambda suite: suite.name)
 def test_each_meanwhile_has_a_hint_and_rules_of_its_assignment(suite, monkeypatch):
-    hints, episode_rules = {}, {}
+    hints, episode_rules, symptoms = {}, {}, set()
 
     async def sweep(stage, action, *meanwhiles, until=None):
         action.close()
         hints.update({meanwhile.__name__: catches_of(meanwhile) for meanwhile in meanwhiles})
         episode_rules.update(stage.episode_rules)
+        for meanwhile in meanwhiles:
+            episode = Episode.named(f"a:b:Get:request:1:held:{meanwhile.__name__}")
+            symptoms.add(stage._hint(episode, meanwhile).symptom)
         raise AssertionError("the sweep begins")
 
     monkeypatch.setattr(Stage, "sweep", sweep)
@@ -41,5 +44,7 @@ def test_each_meanwhile_has_a_hint_and_rules_of_its_assignment(suite, monkeypatc
     assert hints
     assert not [name for name, hint in hints.items() if not hint.endswith(".")]
     assert sorted(episode_rules) == sorted(hints)
+    assert symptoms <= {"", "wrong", "lost", "twice", "hang"}
+    assert "wrong" in symptoms or suite.name == "durability"
     known = rules_of(suite)
     assert not [name for name, rules in episode_rules.items() if not (rules and known >= {*rules.split()})]
