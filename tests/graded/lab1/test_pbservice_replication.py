@@ -16,7 +16,7 @@ async def test_data_survives_the_primary(cluster: Cluster) -> None:
     """The data survives the death of the primary.
 
     A clerk puts three values. Half a second later the primary is killed, and another clerk reads the values. Also looks
-    for: a backup that does not store them, or that never takes over.
+    for: a backup that never takes over.
     """
     service = await Service.start(cluster, 2)
     writer = await service.clerk("ck-1")

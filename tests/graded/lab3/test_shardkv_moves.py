@@ -785,7 +785,7 @@ async def test_late_request_after_return(cluster: Cluster) -> None:
 
     One copy of an Append to kv-100-0 is delayed. The clerk sends the Append to another server, which executes it. The
     shard moves to the other group, where the clerk appends more, and then back. Then the delayed copy arrives. At last,
-    Gets and Puts arrive again, too. Also looks for: a Get that lowers or deletes its client's number there; a Put that
+    Gets and Puts arrive again, too. Also looks for: a Get that lowers or deletes its client's number; a Put that
     changes nothing and is not recorded.
     """
     service = await Service.start(cluster, 2, A, B)
