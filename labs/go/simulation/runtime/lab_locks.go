@@ -21,7 +21,11 @@ var (
 	labHolds     [256]labHold // the oldest first. A server seldom holds more than a few, so any further ones are ignored.
 	labHoldCount int
 	labInlined   [32]uintptr
+	// A direct call would put this function into a cycle of calls, in which Go 1.21 cannot compile it.
+	labExpandInlined func([]uintptr) []uintptr
 )
+
+func init() { labExpandInlined = runtime_expandFinalInlineFrame }
 
 // LabAwait notes the mutex for which the running goroutine may now wait, or 0. It returns the previous one.
 //
@@ -93,9 +97,7 @@ func labHolder(mutex uintptr) (writer *labHold) {
 
 // labPrintHolder continues the stack of a goroutine that waits for a mutex. labs/go/goroutine_stacks.py reads it.
 //
-// A signal handler may call this, and must not allocate. The compiler cannot see that labInlined never has to grow.
-//
-//go:yeswritebarrierrec
+// A signal handler may call this, and must not allocate. So labInlined is large enough that it never has to grow.
 func labPrintHolder(gp *g) {
 	hold := labHolder(gp.labAwaited)
 	if hold == nil {
@@ -104,7 +106,7 @@ func labPrintHolder(gp *g) {
 	print("mutex taken by\n")
 	for _, caller := range hold.callers {
 		labInlined[0] = caller
-		for _, pc := range runtime_expandFinalInlineFrame(labInlined[:1]) {
+		for _, pc := range labExpandInlined(labInlined[:1]) {
 			if f := findfunc(pc - 1); f.valid() {
 				printAncestorTracebackFuncInfo(f, pc-1)
 			}
