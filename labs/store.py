@@ -3,6 +3,7 @@
 import asyncio
 import importlib
 import os
+import shlex
 import traceback
 from collections.abc import Coroutine
 from pathlib import Path
@@ -38,7 +39,9 @@ class Store:
         path = Path(folder)
         description = read_description(path)
         if description is None or not (path / NET).exists():
-            raise FileNotFoundError(f"no store is running in {path}. Start it with `lab up LAB --data {path}`")
+            raise FileNotFoundError(
+                f"no store is running in {path}. Start it with `lab up LAB --data {shlex.quote(str(path))}`"
+            )
         clerk = importlib.import_module(f"{description.package}.roles").ROLES["clerk"]
         self._loop = asyncio.new_event_loop()
         self._thread = Thread(target=self._loop.run_forever, name="store", daemon=True)

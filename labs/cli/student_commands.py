@@ -1,5 +1,6 @@
 """The commands that students use every day."""
 
+import shlex
 from pathlib import Path
 from typing import Any
 
@@ -124,7 +125,7 @@ def new(course: Course, name: str, folder: Path, language: Any) -> int:
     page = package / "README.md"
     click.echo(
         f"Created {package}. Start with {page if page.is_file() else 'your assignment'}. "
-        f"Then run {command()} test {name} --submission {folder} --world sim"
+        f"Then run {command()} test {name} --submission {shlex.quote(str(folder))} --world sim"
     )
     return EXIT_PASSED
 

@@ -2,6 +2,7 @@
 
 import os
 import re
+import shlex
 import tomllib
 import traceback
 from collections.abc import Callable, Iterable, Mapping
@@ -264,7 +265,7 @@ def course_hint(folder: Path) -> str:
     """Return a sentence about `--course` if the folder has a manifest, or else ""."""
     if not os.path.isfile(folder / MANIFEST_FILE):
         return ""
-    return f" For the lab that is described in {folder}, add --course {folder}."
+    return f" For the lab that is described in {folder}, add --course {shlex.quote(str(folder))}."
 
 
 def suggestion(wrong: str, names: Iterable[str]) -> str:

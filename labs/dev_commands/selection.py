@@ -9,6 +9,7 @@
 is always in `tests`, because only then pytest loads `tests/conftest.py`, which defines our options and marks.
 """
 
+import shlex
 from collections.abc import Collection, Iterable
 from pathlib import Path
 from typing import Final
@@ -65,7 +66,9 @@ def _checked_labs() -> list[Lab]:
 def _in_project(path: Path) -> Path:
     """Return a path from the command line as seen from the project's folder. Raises `BadUsage`."""
     if "::" in path.name:
-        raise BadUsage(f"lab check takes files and folders. To run one test, use: .venv/bin/pytest {path}")
+        raise BadUsage(
+            f"lab check takes files and folders. To run one test, use: .venv/bin/pytest {shlex.quote(str(path))}"
+        )
     if not path.exists():
         raise BadUsage(f"there is no file or folder {path}. Name a path in the checkout, such as labs/story")
     if not path.resolve().is_relative_to(root().resolve()):

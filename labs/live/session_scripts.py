@@ -1,6 +1,7 @@
 """Save a session as a script of its commands, or as a graded test. Run scripts."""
 
 import re
+import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -297,7 +298,7 @@ async def run_(words: TypedCommand) -> str:
     """
     file = Path(words["FILE"])
     if file.suffix == ".py":
-        raise BadCommand(f"{file} is a test, not a script. Run it with: lab test {file}")
+        raise BadCommand(f"{file} is a test, not a script. Run it with: lab test {shlex.quote(str(file))}")
     count = await run(words.session, file)
     return f"{count} commands of {file} were run"
 

@@ -226,7 +226,7 @@ def _command(options: MistakesOptions) -> str:
         words.append(f"--repeat {options.repeat}")
     if options.all_tests:
         words.append("--all-tests")
-    words += [f"--add {file.name}" for file in options.add]
+    words += [f"--add {shlex.quote(file.name)}" for file in options.add]
     return " ".join(words)
 
 

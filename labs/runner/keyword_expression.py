@@ -34,6 +34,15 @@ def evaluate(expression: str, all_tests: set[str], tests_with: Callable[[str], s
     return _ExpressionParser(tokens, all_tests, by_word).parse()
 
 
+def is_expression(text: str) -> bool:
+    """Whether a text follows the grammar. Raises `BadUsage` if it is nested too deeply."""
+    try:
+        evaluate(text, set(), lambda word: set())
+    except InvalidExpression:
+        return False
+    return True
+
+
 class _ExpressionParser:
     """A recursive-descent parser, with one method for each rule of the grammar."""
 

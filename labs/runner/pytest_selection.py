@@ -1,5 +1,6 @@
 """Let plain pytest collect the same graded tests as `lab test`. `discovery` and `selection` decide which these are."""
 
+import shlex
 from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple, TypeGuard
@@ -86,9 +87,10 @@ class SelectionHooks:
             if lab.name in usual or test.is_own():
                 continue
             if lab.optional:
-                reason = f"{lab.name} is optional. To run it: pytest {display_path(lab.tests)}"
+                reason = f"{lab.name} is optional. To run it: pytest {shlex.quote(display_path(lab.tests))}"
             else:
-                reason = f"you have no {lab.name} yet. To begin: {command()} new {lab.name} {display_path(submission)}"
+                folder = shlex.quote(display_path(submission))
+                reason = f"you have no {lab.name} yet. To begin: {command()} new {lab.name} {folder}"
             item.add_marker(pytest.mark.skip(reason=reason))
 
 
@@ -122,7 +124,7 @@ def _refuse_replaced(course: Course, target: _Target) -> None:
         if new_test and target.path in suite.files:
             raise BadUsage(
                 f"this course has its own version of {new_test.name}. "
-                f"Run {display_path(new_test.file)}::{new_test.name}"
+                f"Run {shlex.quote(display_path(new_test.file))}::{new_test.name}"
             )
 
 

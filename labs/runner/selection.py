@@ -6,6 +6,7 @@ suite.
 """
 
 import re
+import shlex
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from itertools import groupby
@@ -29,7 +30,7 @@ from labs.runner.discovery import (
     wrong_course_message,
 )
 from labs.runner.graded_item import GradedItem
-from labs.runner.keyword_expression import InvalidExpression, evaluate
+from labs.runner.keyword_expression import InvalidExpression, evaluate, is_expression
 from labs.runner.name_resolution import matching_tests, require_matches, resolve_name
 from labs.runner.options import TestOptions
 from labs.runner.order import in_learning_order, ranks
@@ -281,7 +282,8 @@ def _in_folder(course: Course, folder: Path) -> list[Path]:
     if any((folder / name).exists() for name in (*course.packages, LAB_TOML)):
         offered = packages(course, folder)
         labs = " ".join(dict.fromkeys(suite.lab for suite in course.main_suites if suite.package in offered))
-        raise BadUsage(f"{folder} is a folder. To test your code in it: {command()} test {labs} --submission {folder}")
+        suggested = f"{command()} test {labs} --submission {shlex.quote(str(folder))}"
+        raise BadUsage(f"{folder} is a folder. To test your code in it: {suggested}")
     if (folder / MANIFEST_FILE).is_file() and all(folder.resolve() != lab.folder for lab in course.labs):
         return []
     check_path_in_course(course, folder)
@@ -301,7 +303,8 @@ def _in_folder(course: Course, folder: Path) -> list[Path]:
 def named_by_keyword(course: Course, items: Sequence[GradedItem], keyword: str) -> list[GradedItem]:
     """Return the tests that the value of `-k` names, if it is read as a name and not as an expression.
 
-    If the value has several words and is no test's whole title, return the tests whose titles contain it.
+    A whole title is always a name. Other words are a part of a title only if they are no expression: `not slow` must
+    not select the test that "does not slow down".
     """
     keyword = keyword.strip()
     scope, _, word = keyword.partition("::")
@@ -310,7 +313,7 @@ def named_by_keyword(course: Course, items: Sequence[GradedItem], keyword: str) 
             suites = course.find_suites(scope)
             return matching_tests(keyword, [item for item in items if item.suite in suites])
     exact = [item for item in items if item.is_called(keyword)]
-    if exact or " " not in keyword:
+    if exact or " " not in keyword or is_expression(keyword):
         return exact
     return _with_title(items, keyword)
 

@@ -1,7 +1,12 @@
 """Every command takes every spelling of a test's name, and means the same tests by it."""
 
-import pytest
+import shlex
+from dataclasses import replace
 
+import pytest
+from click.testing import CliRunner
+
+from labs import cli
 from labs.course import editions, inherited_course, read_course
 from labs.course.mistakes import load_all
 from labs.grade.ledger import points_scale
@@ -93,6 +98,27 @@ def test_a_keyword_is_a_name_some_words_of_a_title_or_an_expression(keyword, exp
 )
 def test_a_word_that_is_in_no_name_may_be_in_a_title(keyword, titles):
     assert [item.grade.title for item in select(COURSE, ["lab1"], keyword, original=True)] == titles
+
+
+@pytest.mark.parametrize("keyword", ["not become", "primary and backup", "backup or primary", "not  slow"])
+def test_an_expression_is_no_part_of_a_title(keyword):
+    """Plain pytest also evaluates a keyword only if it names no test."""
+    assert named_by_keyword(COURSE, ALL, keyword) == []
+    assert select(COURSE, [], keyword) == select(COURSE, [], f"({keyword})")
+
+
+def test_a_whole_title_is_no_expression():
+    titled = replace(ALL[0], grade=replace(ALL[0].grade, title="Join and Leave"))
+    assert named_by_keyword(COURSE, [titled, *ALL[1:]], "join and leave") == [titled]
+
+
+def test_suggested_commands_quote_a_folder(tmp_path):
+    folder = tmp_path / "Ann's lab"
+    suggested = CliRunner().invoke(cli.lab, ["new", "counter", str(folder)]).output.partition("Then run")[2]
+    assert str(folder) in shlex.split(suggested)
+    with pytest.raises(BadUsage) as refusal:
+        select(COURSE, [str(folder)])
+    assert shlex.split(str(refusal.value).partition("To test your code in it:")[2])[-1] == str(folder)
 
 
 def test_without_a_keyword_no_test_is_called():
