@@ -11,6 +11,9 @@ from labs.traces.findings import UnwrittenCode
 _TRACEBACK: Final = "Traceback (most recent call last):"
 _PROGRAM: Final = "\n\nThe program:"
 _PANIC: Final = re.compile(r"^(panic|fatal error): .*", re.MULTILINE)
+_BLOCKED: Final = re.compile(r"Runaway: .*|This code blocks the whole server")
+_PLACE: Final = re.compile(r'^ +(?:at |File ")?(?P<file>.+?\.(?:py|go))(?::|", line )(?P<line>\d+)', re.MULTILINE)
+"""Matches a line of a stack, or of a traceback."""
 _QUOTED: Final = re.compile(r'"([^"]*)"')
 _MAX_ITEMS: Final = 3
 """A first line that ends in a colon is followed by this many of the lines that it announces."""
@@ -19,10 +22,15 @@ _VALUE_END_LENGTH: Final = 20
 
 
 def headline(message: str) -> str:
-    """Return the line that says most about a failure: an exception or a panic, or else the first line."""
+    """Return the line that says most about a failure: an exception or a panic, or else the first line.
+
+    For an endless loop, the line also names the place, because nothing else tells one such failure from another.
+    """
     message = message.partition(_PROGRAM)[0]
     if panic := _PANIC.search(message):
         return panic[0]
+    if (blocked := _BLOCKED.search(message)) and (place := _PLACE.search(message, blocked.end())):
+        return f"{blocked[0]}, at {Path(*Path(place['file']).parts[-2:])}:{place['line']}"
     _, _, text = message.rpartition(_TRACEBACK)  # without a traceback, this is the whole message
     lines = text.strip("\n").splitlines() or [""]
     first, *rest = [line for line in lines if line[:1].strip()] or lines

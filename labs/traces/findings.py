@@ -1,5 +1,6 @@
 """Why a run has failed, as a value. Code decides by this value, and never by the text of a message."""
 
+import re
 from typing import Literal, NamedTuple
 
 import msgspec
@@ -114,8 +115,8 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
         """Return a text that is equal for runs that fail in the same way, even if the solution was edited in between.
 
         If a server has stopped, `origin` is a line of the solution, whose number changes with each edit above it. Then
-        the `headline` of the message is used instead.
+        the `headline` of the message is used instead, without any line numbers.
         """
         if self.symptom in ("wrong", "hang"):
             return " ".join([*self.signature, test_line])
-        return f"stopped: {headline}"
+        return "stopped: " + re.sub(r"(\.py|\.go):\d+", r"\1", headline)

@@ -5,7 +5,7 @@ import re
 import pytest
 from rich.console import Console
 
-from common.mistakes import NO_PROMPT
+from common.mistakes import BLOCKED, NO_PROMPT
 from labs.runner import failure_text, points_summary
 from labs.scoring.failure_headlines import headline, unimplemented_headline
 from labs.scoring.results import Attempt, Failure, failures_in_order, summarise
@@ -59,6 +59,26 @@ def test_a_test_that_fails_in_both_worlds_is_shown_in_the_simulation():
 def test_the_error_of_a_server_is_classified_only_once(printed, error):
     finding = with_server_error(Finding(), f"a has ended.\n{printed}")
     assert with_server_error(finding, "panic: Get is still to be written: p/client.go").server_error == error
+
+
+@pytest.mark.parametrize(
+    ("message", "start"),
+    [
+        (
+            "Runaway: vs spins\n  at vs/a.py:7 in f: while x:\n  called from vs/b.py:9 in g\nAdvice.",
+            "Runaway: vs spins",
+        ),
+        (f"vs exited.\ncommon.mistakes.Mistake: {BLOCKED}\n  vs/a.py:7 in f: while x:", BLOCKED.partition(".")[0]),
+        (f'{BLOCKED}\nCurrent thread 0x1:\n  File "/my code/vs/a.py", line 7 in f', BLOCKED.partition(".")[0]),
+    ],
+)
+def test_the_headline_of_an_endless_loop_has_its_place(message, start):
+    assert headline(message) == f"{start}, at vs/a.py:7"
+
+
+def test_a_loop_that_an_edit_has_moved_fails_in_the_same_way():
+    signature = Finding(cause="crash").signature_across_edits
+    assert signature("", "blocks, at vs/a.py:7") == signature("", "blocks, at vs/a.py:12")
 
 
 def test_a_headline_keeps_a_line_of_code_that_ends_with_a_colon():
