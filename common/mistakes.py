@@ -4,8 +4,10 @@ A server has one thread. While one line blocks or computes, the server answers n
 awaited does nothing at all.
 """
 
+import ast
 import asyncio
 import faulthandler
+import linecache
 import os
 import re
 import resource
@@ -51,6 +53,10 @@ BLOCKED: Final = (
     "This code blocks the whole server. If it is a loop that should end by itself, check why its condition stays true."
     " Otherwise wait with `await` (host.sleep, asyncio.Lock, asyncio.Queue), and do long computations in small steps."
 )
+AWAIT_DOES_NOT_WAIT: Final = (
+    "An asyncio.Event that is already set does not wait, so call its clear() first. Awaiting a finished task or future,"
+    " a free lock, or a function that never waits lets no time pass either. To poll, use `await host.sleep(0.01)`."
+)
 USE_SLEEP: Final = "time.sleep blocks the whole server: use await host.sleep(seconds)"
 USE_SPAWN: Final = "a server has no threads: use host.spawn(coroutine)"
 NO_PROMPT: Final = "breakpoint() has no prompt in this run"
@@ -73,6 +79,27 @@ def mistake(text: str, frame: FrameType | None) -> Mistake:
         trace = TracebackType(trace, frame, frame.f_lasti, frame.f_lineno)
         frame = frame.f_back
     return Mistake(text).with_traceback(trace)
+
+
+def why_blocked(frame: FrameType) -> str:
+    """Return the advice for code that blocks the event loop in this frame."""
+    if _begins_loop_with_await(frame):
+        return (
+            "This code blocks the whole server: the loop's condition stays true, and its `await` is skipped or returns"
+            f" at once. {AWAIT_DOES_NOT_WAIT}"
+        )
+    return BLOCKED
+
+
+def _begins_loop_with_await(frame: FrameType) -> bool:
+    try:
+        module = ast.parse("".join(linecache.getlines(frame.f_code.co_filename)))
+    except (SyntaxError, ValueError, RecursionError):  # the file has changed, or the stack is nearly full
+        return False
+    for loop in ast.walk(module):
+        if isinstance(loop, ast.While) and loop.lineno == frame.f_lineno:
+            return any(isinstance(node, ast.Await | ast.AsyncWith | ast.AsyncFor) for node in ast.walk(loop))
+    return False
 
 
 def is_mistake(context: dict[str, Any]) -> bool:
@@ -237,6 +264,6 @@ def noticed(received: Callable[[], int], stop: Callable[[BaseException], None]) 
     sys.unraisablehook = unraisable
     sys.set_coroutine_origin_tracking_depth(1)
     loop.call_later(NOTE_ORIGINS, sys.set_coroutine_origin_tracking_depth, 0)
-    with watched(lambda: beats + received(), lambda frame: stop(mistake(BLOCKED, frame))):
+    with watched(lambda: beats + received(), lambda frame: stop(mistake(why_blocked(frame), frame))):
         beat()
         yield

@@ -3,13 +3,12 @@
 from collections.abc import Sequence
 from typing import Final
 
+from common.mistakes import AWAIT_DOES_NOT_WAIT
 from common.snapshot import CodeLine, stack_text
 from labs.simulation.errors import Runaway
 
 LOOP_CONDITION_HINT: Final = "If this is a loop that should end by itself, check why its condition stays true."
-PYTHON_LOOP_HINT: Final = (
-    f"{LOOP_CONDITION_HINT}\nIf it waits for something, let time pass in each turn, as with `await host.sleep(0.01)`."
-)
+PYTHON_LOOP_HINT: Final = f"{LOOP_CONDITION_HINT}\n{AWAIT_DOES_NOT_WAIT}"
 GO_LOOP_HINT: Final = f"{LOOP_CONDITION_HINT}\nIf it waits for something, use time.Sleep, a channel or a sync.Cond."
 
 

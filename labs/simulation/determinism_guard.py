@@ -26,7 +26,7 @@ from io import TextIOWrapper
 from itertools import takewhile
 from typing import Any, Final
 
-from common.mistakes import BLOCKED, watched
+from common.mistakes import watched, why_blocked
 from common.snapshot import CodeLine
 from labs.course.tracebacks import is_user_code, user_frame
 from labs.simulation import deterministic_asyncio, lock_holders
@@ -348,7 +348,7 @@ def _blocked_at(frame: types.FrameType) -> Runaway:
     frames = list(takewhile(lambda each: each.f_code is not SimLoop._run_all.__code__, stack))
     places = [CodeLine.of(each) for each in reversed(frames) if is_user_code(each.f_code.co_filename)]
     owner = OWNER.get()
-    return runaway(owner.name if owner else "", "makes no progress", request_in(frames), places, BLOCKED)
+    return runaway(owner.name if owner else "", "makes no progress", request_in(frames), places, why_blocked(frame))
 
 
 @contextmanager

@@ -1,6 +1,7 @@
 """An endless loop or a hang names the solution's line and the test's line, and leaves a trace."""
 
 import json
+import re
 from pathlib import Path
 from textwrap import dedent, indent
 
@@ -10,6 +11,7 @@ from labs.course import inherited_course
 from labs.runner.one_test import Runner
 from labs.runner.options import TestOptions as Options
 from labs.runner.selection import select_one
+from labs.scoring.failure_headlines import headline
 from labs.scoring.results import Failure
 
 ROLES = """
@@ -60,9 +62,25 @@ def test_an_endless_loop_is_named_by_its_first_line_and_keeps_its_trace(tmp_path
     assert first.endswith("vs-1 makes no progress while it handles Ping")
     assert place.endswith(" in ping: while request.me:")
     assert "why its condition stays true" in advice
+    assert "Event" not in advice
+    assert re.search(r"Ping, at lab1_pbservice/roles.py:\d+$", headline(failure.message))
     *_, last_output, verdict = Path(failure.folder, "trace.jsonl").read_text().splitlines()
     assert "further output is left out" in last_output
     assert json.loads(verdict)["body"]["subject"]["servers"] == ["vs-1"]
+
+
+@pytest.mark.slow
+def test_a_loop_whose_await_returns_at_once_is_not_told_to_await(tmp_path: Path) -> None:
+    code = """
+    async def ping(request):
+        ready = asyncio.Event()
+        ready.set()
+        while True:
+            await ready.wait()
+    """
+    message = failure_with(code, tmp_path).message
+    assert "call its clear()" in message
+    assert "wait with `await`" not in message
 
 
 def test_a_loop_before_serve_is_named(tmp_path: Path) -> None:

@@ -118,6 +118,7 @@ def test_a_loop_in_which_time_does_not_pass_is_stopped(monkeypatch: pytest.Monke
     assert outcome.runaway
     assert re.search(r"Runaway: s-1 .* no time passes .* Misbehave", outcome.message)
     assert "in busy_waiting: await asyncio.sleep(0)" in outcome.message
+    assert "call its clear()" in outcome.message
 
 
 def test_a_deadlock_is_reported_with_the_lines_that_wait() -> None:
