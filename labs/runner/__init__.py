@@ -22,7 +22,8 @@
 * `lower_services`: After a failure, checks the services that the failing one uses.
 * `hang_warning`: Explains an essential test that has hung, so that the user need not wait for its second run.
 * `captured_output`: What the servers wrote, for `lab test -s`.
-* `watch_mode`: `lab test --watch` runs the tests again after each change.
+* `watch_mode`: `lab test --watch` runs the tests again after each change. `watch_files` finds the changes, `watch_plan`
+  chooses the runs, `watch_terminal` reads the keys, and `watch_children` starts the runs, the pager and the debugger.
 * `seed_search`: `lab test --for` simulates the tests with new seeds for a given time, to find rare failures.
 
 How it works, and why:

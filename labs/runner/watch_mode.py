@@ -1,96 +1,45 @@
-"""`lab test --watch`: run the tests again after each change, starting with the current stage.
+"""`lab test --watch`: run the tests again after each change, starting with the current stage, and react to keys.
 
 Each run is a separate `lab test` process. Before a run the code is parsed, so that a syntax error is reported once,
 with its line, and not by every test.
 """
 
-import os
-import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Collection, Generator, Iterable, Iterator
-from contextlib import suppress
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
 from dataclasses import replace
 from functools import partial
+from importlib.util import cache_from_source
 from pathlib import Path
 from typing import Final, NamedTuple
 
-import msgspec
-import watchfiles
-from rich.console import Console
 from rich.text import Text
 
-from labs.course import Course, lab_files
 from labs.course.file_imports import load_tests
-from labs.course.given_files import files_in
-from labs.course.submission import CONFIG_FILE, has_python
-from labs.processes import process_control
-from labs.processes.shutdown_signals import defer_interrupt
-from labs.runner import run_suites
+from labs.runner import run_suites, watch_children
 from labs.runner.course_overrides import course_tests
 from labs.runner.graded_item import GradedItem
 from labs.runner.open_failures import failing_tests
 from labs.runner.options import TestOptions
 from labs.runner.order import in_learning_order
-from labs.scoring.results import RESULT_FILE, RunResult, failures_in_order
-from labs.support.exit_status import EXIT_INTERRUPTED, BadUsage, signal_handler
-from labs.support.paths import display_path, python_path
+from labs.runner.selection import select
+from labs.runner.watch_children import DiagramProcess, TestProcess, WatchedFailure
+from labs.runner.watch_files import WatchedFiles, syntax_errors
+from labs.runner.watch_plan import Stage, WatchRun, neighbour, plan
+from labs.runner.watch_terminal import CTRL_D, ENTER, WatchTerminal, row_of_keys
+from labs.support.exit_status import EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, signal_handler
+from labs.support.paths import display_path
 
-POLL_INTERVAL_MS: Final = 100
-"""How often to check whether the run is over, in milliseconds."""
-STOP_TIMEOUT: Final = 20.0
-"""Seconds that an interrupted run may take to clean up. After that it is killed, and its fork servers clean up."""
-PYTHON_SUFFIX: Final = ".py"
-
-
-class WatchRun(NamedTuple):
-    """One `lab test` of a watch."""
-
-    tests: list[GradedItem]
-    is_shown: bool = True
-    """If False, the run only looks for a failure. It leaves the screen and `runs/latest` as they are."""
-
-
-WatchPlan = Generator[WatchRun, Collection[str], str]
-"""Yields runs, is sent the ids of the tests that failed in each, and returns a sentence about what was not shown."""
-
-
-def plan(tests: list[GradedItem], failed: Collection[str]) -> WatchPlan:
-    """Plan the runs after a change. `tests` are in learning order, and those with the ids `failed` failed last time.
-
-    The current stage runs first. If it passes, all tests run. Otherwise the later stages can wait, but the change may
-    have broken an earlier one, which then becomes the current stage.
-    """
-    while (current := _current_stage(tests, failed)) and current != tests:
-        failed = yield WatchRun(current)
-        if not failed:
-            failed = yield WatchRun(tests)
-            is_done = current[0].stage_name and not any(test.id in failed for test in current)
-            return f"The tests of stage {current[0].position.stage} pass now." if is_done else ""
-        earlier = tests[: tests.index(current[0])]
-        if not earlier:
-            return "Later tests have not run."
-        failed = yield WatchRun(earlier, is_shown=False)
-        if not failed:
-            return "The earlier tests still pass."
-    yield WatchRun(tests)
-    return ""
-
-
-def _current_stage(tests: list[GradedItem], failed: Collection[str]) -> list[GradedItem]:
-    """Return the tests of the first stage with a failure. In a lab without stages, return those that failed."""
-    failing = [test for test in tests if test.id in failed]
-    if not failing or not failing[0].stage_name:
-        return failing
-    first = failing[0]
-    return [test for test in tests if (test.suite.lab, test.stage_name) == (first.suite.lab, first.stage_name)]
+POLL_INTERVAL: Final = 0.1
+"""Seconds between two checks whether a file has changed, or the run is over."""
+_ENDING_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT)
 
 
 def watch(options: TestOptions) -> int:
-    """Run the tests, and again after each change, until the user presses Ctrl-C. Return the exit status.
+    """Run the tests, and again after each change, until the user quits. Return the exit status.
 
     Raises `BadUsage`.
     """
@@ -98,224 +47,295 @@ def watch(options: TestOptions) -> int:
         if getattr(options, option) is not None:
             raise BadUsage(f"--{option} does not work with --watch, which runs the tests many times")
     items = in_learning_order(options.course, run_suites.selected(options))
-    console = Console(highlight=False, soft_wrap=True)
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    with tempfile.TemporaryDirectory(prefix="lab-watch-") as temporary:
-        watcher = _Watcher(options, items, console, Path(temporary))
+    terminal = WatchTerminal()
+    with ExitStack() as stack:
+        scratch = stack.enter_context(tempfile.TemporaryDirectory(prefix="lab-watch-"))
+        watcher = Watcher(options, items, terminal, Path(scratch))
+        for number in _ENDING_SIGNALS:
+            if signal.getsignal(number) == signal.SIG_DFL:  # under `nohup`, SIGHUP stays ignored
+                stack.enter_context(signal_handler(number, signal.default_int_handler))
+        stack.enter_context(signal_handler(signal.SIGTSTP, watcher.ask_to_suspend))
         try:
-            watcher.begin(f"Testing {', '.join(dict.fromkeys(item.suite.package for item in items))}")
-            for events in _events(watcher.watched.folders):
-                watcher.poll(has_events=bool(events))
+            watcher.loop()
+            status = EXIT_PASSED
         except KeyboardInterrupt:
-            with signal_handler(signal.SIGINT, signal.SIG_IGN):  # a second Ctrl-C must not stop the cleanup
-                watcher.stop()
-        console.print("\nno longer watching")
-    return EXIT_INTERRUPTED
+            status = EXIT_INTERRUPTED
+        finally:
+            for number in _ENDING_SIGNALS:  # a second Ctrl-C must not stop the cleanup
+                stack.enter_context(signal_handler(number, signal.SIG_IGN))
+            watcher.stop()
+            terminal.release()
+        with suppress(OSError):  # the terminal may be gone
+            terminal.say("no longer watching" if terminal.has_keys else "\nno longer watching", "")
+    return status
 
 
-def _events(folders: list[Path]) -> Iterator[Collection[object]]:
-    """Yield the events in these folders, or none after each `POLL_INTERVAL_MS`."""
-    events = partial(
-        watchfiles.watch,
-        *folders,
-        rust_timeout=POLL_INTERVAL_MS,
-        yield_on_timeout=True,
-        ignore_permission_denied=True,
-    )
-    try:
-        yield from events()
-    except (OSError, RuntimeError):  # other programs have used up the user's inotify watches
-        yield from events(force_polling=True)
+class _Key(NamedTuple):
+    name: str
+    label: str
+    """What the row of keys says after the name. It is empty for a key that shares its entry with another."""
+    action: Callable[[], None]
 
 
-class WatchedFiles:
-    """The files on which some tests depend: their own files, and the sources of their labs."""
-
-    def __init__(self, course: Course, submission: Path | None, tests: Collection[GradedItem]) -> None:
-        self._course = course
-        self._submission = submission
-        self._packages = {test.suite.package for test in tests}
-        self.test_files = {test.file for test in tests}
-        self.files = self._choose()
-        self._versions = _versions(self.files)
-
-    @property
-    def folders(self) -> list[Path]:
-        """The folders in which a new source may appear."""
-        return [self._submission] if self._submission else self._references()
-
-    def changes(self, has_events: bool, is_running: bool) -> list[Path]:
-        """Return the files that were saved, added or deleted since the last call.
-
-        An event in `folders` is only a reason to choose the files again. Their times decide, because on WSL there is no
-        event for a second save within a second. During a run only code counts: a server may write any other file.
-        """
-        old = self._versions
-        if not has_events and _versions(self.files) == old:
-            return []
-        self.files = self._choose()
-        self._versions = new = _versions(self.files)
-        changed = {file for file, _ in old.items() ^ new.items()}
-        if is_running:
-            changed = {file for file in changed if lab_files.CODE_SUFFIX.fullmatch(file.suffix)}
-        return sorted(changed, key=lambda file: (file not in new, file not in old, file))
-
-    def _choose(self) -> set[Path]:
-        files = set(self.test_files)
-        for folder in self._references():
-            files.update(file for name, file in files_in(folder).items() if lab_files.may_be_source(name))
-        if self._submission:
-            files.add(self._submission / CONFIG_FILE)
-            for package in self._packages:
-                files.update(lab_files.sources(self._course, self._submission, package).values())
-        return files
-
-    def _references(self) -> list[Path]:
-        """Return the packages of the reference solution that the tests may use."""
-        folders = {lab.solution / lab.package for each in self._packages for lab in self._course.used_labs(each)}
-        if submission := self._submission:
-            borrowed = (folder for folder in folders if folder.name not in self._packages)
-            folders = {folder for folder in borrowed if not has_python(submission / folder.name)}
-        return sorted(filter(Path.is_dir, folders))
-
-
-def _versions(files: Iterable[Path]) -> dict[Path, tuple[int, int]]:
-    """Return the time and the size of those of these files that exist."""
-    versions = {}
-    for file in files:
-        with suppress(OSError):
-            status = file.stat()
-            versions[file] = (status.st_mtime_ns, status.st_size)
-    return versions
-
-
-def syntax_errors(files: Iterable[Path]) -> Iterator[str]:
-    """Describe each syntax error in these files. The code is not executed."""
-    for file in sorted(files):
-        if file.suffix == PYTHON_SUFFIX:
-            try:
-                lab_files.parse(file)
-            except SyntaxError as error:
-                text = error.text or ""
-                offset = error.offset or 1  # Python counts from 1
-                column = len(text[: max(0, offset - 1)].expandtabs())
-                line = text.rstrip("\n").expandtabs()
-                yield f"{display_path(file)}, line {error.lineno}: {error.msg}\n    {line}\n    {' ' * column}^"
-            except (ValueError, RecursionError, MemoryError) as error:
-                yield f"{display_path(file)}: {str(error) or type(error).__name__}"
-            except OSError:
-                continue  # the file was just deleted, which counts as the next change
-
-
-class _Watcher:
+class Watcher:
     """Runs the tests, at most one run at a time, and tells the user what happens."""
 
-    def __init__(self, options: TestOptions, tests: list[GradedItem], console: Console, scratch: Path) -> None:
+    def __init__(self, options: TestOptions, tests: list[GradedItem], terminal: WatchTerminal, scratch: Path) -> None:
         self._options = options
         self._tests = tests
-        self.watched = WatchedFiles(options.course, options.submission, tests)
+        self._terminal = terminal
+        self._scratch = scratch
+        self._watched = WatchedFiles(options, tests)
+        self._unparsed = set(self._watched.files)
+        """The files that may have a syntax error."""
+        self._labs = list(dict.fromkeys(test.suite.lab for test in tests if test.stage_name))
+        """The labs among whose stages the user can choose."""
+        self._chosen: Stage | None = None
+        """If the user has chosen a stage, its tests run in place of those of the command."""
+        self._stage = Stage.of(tests[0])
+        """The stage from which the keys move on."""
         self._is_selection_stale = False
-        self._console = console
-        self._result_file = scratch / RESULT_FILE
-        self._hidden_folder = scratch / "run"
         self._plan = plan(tests, ())
-        self._run: subprocess.Popen[bytes] | None = None
-        self._status = console.status("Checking the earlier tests")
+        self._run: TestProcess | None = None
+        self._failure: WatchedFailure | None = None
+        self._diagram: DiagramProcess | None = None
+        self._note = ""
+        self._next_heading = ""
+        """If not empty, the tests have to begin again, with this heading."""
+        self._must_suspend = False
+        self._must_quit = False
 
-    def _changed(self, files: list[Path]) -> None:
-        """Stop the current run and begin again, because these files have changed."""
-        was_running = self._run is not None
+    def loop(self) -> None:
+        """Watch until the user quits."""
+        self._begin(f"Testing {', '.join(dict.fromkeys(test.suite.package for test in self._tests))}")
+        had_keys = self._terminal.has_keys
+        while True:
+            self._press(self._terminal.read_keys(POLL_INTERVAL))
+            if self._must_quit:
+                return
+            if self._must_suspend:
+                self._suspend()
+                had_keys = False
+            if self._terminal.has_keys and not had_keys and not self._is_run_shown:  # after `fg`
+                self._show_footer()
+            had_keys = self._terminal.has_keys
+            self._poll()
+
+    # --- runs --------------------------------------------------------------------------------------------------------
+
+    def _poll(self) -> None:
+        """Begin again if files have changed or a key asks for it. Otherwise, go on if the current run is over."""
+        is_over = self._run is not None and self._run.is_over()  # first, so that we see all it has written
+        self._notice_changes(is_running=self._run is not None, lists_now=is_over)
+        if self._next_heading:
+            self.stop()
+            self._terminal.clear()
+            heading, self._next_heading = self._next_heading, ""
+            self._begin(heading)
+        elif is_over:
+            self._continue()
+        elif self._diagram and (result := self._diagram.result()) is not None:
+            self._diagram = None
+            self._show_footer(result)
+
+    def _notice_changes(self, is_running: bool, lists_now: bool) -> None:
+        """If files have changed, stop the current run, and ask for a new beginning."""
+        test_files = self._watched.test_files
+        files = self._watched.changes(is_running, lists_now)
+        if not files:
+            return
         self.stop()
-        time.sleep(POLL_INTERVAL_MS / 1000)  # an editor may save in several steps, or several files
-        files = list(dict.fromkeys([*files, *self.watched.changes(has_events=True, is_running=was_running)]))
-        if self.watched.test_files.intersection(files):
+        time.sleep(POLL_INTERVAL)  # an editor may save in several steps, or several files
+        files = list(dict.fromkeys([*files, *self._watched.changes(is_running, lists_now=True)]))
+        self._unparsed.update(files)
+        for file in files:
+            with suppress(OSError):  # Python would keep the old code after two saves of one size within a second
+                Path(cache_from_source(file)).unlink()
+        if (test_files | self._watched.test_files).intersection(files):
             self._is_selection_stale = True
-        self._console.clear()
         more = f", and {len(files) - 1} more" if len(files) > 1 else ""
-        self.begin(f"{display_path(files[0])} has changed{more}")
+        self._next_heading = f"{display_path(files[0])} has changed{more}"
 
-    def begin(self, heading: str) -> None:
+    def _begin(self, heading: str) -> None:
         """Start the first run of a new plan, unless the code has a syntax error."""
-        self._say(heading)
-        if errors := list(syntax_errors(self.watched.files)):
-            self._say("\n\n".join(errors), "red")
+        self._failure = self._diagram = None
+        self._terminal.say(heading)
+        if errors := list(syntax_errors(self._unparsed & self._watched.files)):
+            self._terminal.say("\n\n".join(errors), "red")
             self._wait("Python cannot parse the code.")
             return
+        self._unparsed.clear()
         try:
             self._select_again()
         except BadUsage as error:
-            self._say(str(error), "red")
+            self._terminal.say(str(error), "red")
             self._wait("No test could run.")
             return
-        self._plan = plan(self._tests, failing_tests(self._options))
+        self._plan = plan(self._tests, failing_tests(self._run_options))
         self._start(next(self._plan))
 
+    @property
+    def _run_options(self) -> TestOptions:
+        if self._chosen is None:
+            return self._options
+        return replace(self._options, targets=(self._chosen.target,), keyword=None, episode=None)
+
     def _select_again(self) -> None:
-        """Find the tests again if one of their files has changed. Raises `BadUsage`."""
+        """Find the tests again if one of their files or the chosen stage has changed. Raises `BadUsage`."""
         if self._is_selection_stale:
-            load_tests.cache_clear()
-            course_tests.cache_clear()
-            self._tests = in_learning_order(self._options.course, run_suites.selected(self._options))
+            _forget_tests(self._watched.test_files)
+            options = self._run_options
+            self._tests = in_learning_order(options.course, run_suites.selected(options))
+            self._watched.follow(options.targets, self._tests)
             self._is_selection_stale = False
 
-    def poll(self, has_events: bool) -> None:
-        """Begin again if files have changed. Otherwise, start the next run if the current one is over."""
-        is_over = self._run is not None and self._run.poll() is not None  # first, so that we see all it has written
-        if files := self.watched.changes(has_events or is_over, is_running=self._run is not None):
-            self._changed(files)
-        elif is_over:
-            self._continue()
+    def _start(self, run: WatchRun) -> None:
+        has_keys = self._terminal.has_keys
+        if run.is_shown:
+            self._failure = self._diagram = None
+            self._stage = Stage.of(run.tests[0])
+            if has_keys:
+                self._terminal.pin_keys(self._row_of_keys())
+        elif has_keys:
+            self._show_footer("Checking the earlier tests.")
+        self._run = TestProcess(replace(self._run_options, watched=has_keys), run, self._scratch)
 
     def _continue(self) -> None:
-        self.stop()
-        try:
-            tests = msgspec.json.decode(self._result_file.read_bytes(), type=RunResult).tests
-        except (OSError, msgspec.MsgspecError):
-            tests = []
-        if not tests or all(test.cause in ("not loaded", "not built") for test in tests):
+        """Start the next run of the plan, because the current one is over."""
+        assert self._run
+        finished, self._run = self._run, None
+        failed = finished.failed_tests()
+        if finished.is_shown:
+            self._failure = finished.failure()
+            self._stage = Stage.of(self._failure.test) if self._failure else Stage.of(self._tests[-1])
+        if failed is None:
             self._wait("No test could run.")
             return
         try:
-            self._start(self._plan.send({test.id.partition("[")[0] for test in failures_in_order(tests)}))
+            self._start(self._plan.send(failed))
         except StopIteration as end:
+            self._watched.runs_have_finished()
             self._wait(end.value)
 
-    def _start(self, run: WatchRun) -> None:
-        self._result_file.unlink(missing_ok=True)
-        targets = tuple(test.target for test in run.tests)
-        options = replace(self._options, targets=targets, keyword=None, json=self._result_file)
-        if not run.is_shown:
-            shutil.rmtree(self._hidden_folder, ignore_errors=True)
-            options = replace(options, out=self._hidden_folder, first=True)
-        output = None if run.is_shown else subprocess.DEVNULL
-        with defer_interrupt():
-            self._run = subprocess.Popen(
-                [sys.executable, "-P", "-m", "labs", "test", *options.words()],
-                stdin=subprocess.DEVNULL,
-                stdout=output,
-                stderr=output,
-                env=dict(os.environ, PYTHONPATH=python_path()),
-                process_group=0,  # Ctrl-C does not reach the new process; `stop` sends it the signal once
-                preexec_fn=partial(process_control.die_with_parent, os.getpid()),
-            )
-        if not run.is_shown:
-            self._status.start()
-
     def stop(self) -> None:
-        """Stop the current run, if there is one, as Ctrl-C would. Return when it has cleaned up."""
-        self._status.stop()
-        if self._run is None:
-            return
-        self._run.send_signal(signal.SIGINT)
-        try:
-            self._run.wait(STOP_TIMEOUT)
-        except subprocess.TimeoutExpired:
-            self._run.kill()
-            self._run.wait()
-        self._run = None
+        """Stop the current run, if there is one. Return when it has cleaned up."""
+        if self._run:
+            self._run.stop()
+            self._run = None
+
+    @property
+    def _is_run_shown(self) -> bool:
+        return self._run is not None and self._run.is_shown
+
+    # --- notes -------------------------------------------------------------------------------------------------------
 
     def _wait(self, note: str) -> None:
-        self._say(f"{note} Watching for changes; Ctrl-C ends it.".strip())
+        if self._chosen:
+            note = f"You chose {self._chosen.target}. {note}".strip()
+        self._note = f"{note} Watching for changes.".strip()
+        if self._terminal.has_keys:
+            self._show_footer()
+        else:
+            self._terminal.say(f"{note} Watching for changes; Ctrl-C ends it.".strip())
 
-    def _say(self, text: str, colour: str = "bold") -> None:
-        self._console.print(Text(text, colour))
+    def _show_footer(self, note: str = "") -> None:
+        """Show the keys, below this note or the previous one."""
+        self._note = note or self._note
+        if self._terminal.has_keys:
+            self._terminal.show_footer(self._note, self._row_of_keys())
+
+    def _row_of_keys(self) -> Text:
+        return row_of_keys({key.name: key.label for key in self._keys().values() if key.label})
+
+    # --- keys --------------------------------------------------------------------------------------------------------
+
+    def _keys(self) -> dict[str, _Key]:
+        """Return the keys that work now, by the characters that they send."""
+        keys = {}
+        if (failure := self._failure) and failure.folder.is_dir():  # later runs in other terminals delete old folders
+            if failure.details.is_file():
+                keys[ENTER] = _Key("Enter", "details", partial(self._show_details, failure))
+            keys["s"] = _Key("s", "diagram", partial(self._show_diagram, failure))
+            if failure.attempt.world == "sim":
+                keys["d"] = _Key("d", "debug", partial(self._debug, failure))
+        keys["r"] = _Key("r", "rerun", self._run_again)
+        if self._labs:
+            keys["n"] = _Key("n/p", "stage", partial(self._move, 1))
+            keys["p"] = _Key("p", "", partial(self._move, -1))
+        if self._chosen:
+            keys["b"] = _Key("b", "back", partial(self._choose, None))
+        keys["q"] = _Key("q", "quit", self._quit)
+        keys[CTRL_D] = _Key("Ctrl-D", "", self._quit)
+        return keys
+
+    def _press(self, typed: str) -> None:
+        for character in typed:
+            if key := self._keys().get(character):
+                key.action()
+                if self._must_quit or character in (ENTER, "d"):  # further keys were meant for the other program
+                    return
+
+    def _show_details(self, failure: WatchedFailure) -> None:
+        with self._terminal.lent():
+            watch_children.page(failure.details.read_text(encoding="utf-8"), self._scratch)
+        self._show_footer()
+
+    def _show_diagram(self, failure: WatchedFailure) -> None:
+        self._diagram = DiagramProcess(failure, self._scratch)
+        self._show_footer("Opening the diagram.")
+
+    def _debug(self, failure: WatchedFailure) -> None:
+        with self._terminal.lent():
+            watch_children.debug(self._run_options, failure)
+        self._notice_changes(is_running=True, lists_now=True)  # the debugger has run the servers, too
+        self._show_footer()
+
+    def _run_again(self) -> None:
+        self._is_selection_stale = True
+        self._next_heading = "Running the tests again"
+
+    def _move(self, step: int) -> None:
+        """Choose the next or the previous stage that has tests in this course."""
+        course = self._options.course
+        try:
+            tests = in_learning_order(course, select(course, self._labs, original=self._options.original))
+        except BadUsage as error:
+            if not self._is_run_shown:
+                self._show_footer(str(error).partition("\n")[0])
+            return
+        stages = list(dict.fromkeys(Stage.of(test) for test in tests if test.stage_name))
+        self._choose(neighbour(stages, self._chosen or self._stage, step))
+
+    def _choose(self, stage: Stage | None) -> None:
+        self._chosen = stage
+        self._is_selection_stale = True
+        if stage:
+            title = self._options.course.known[stage.lab].stages[stage.number - 1].title
+            self._next_heading = f"Testing only {stage.target}: {title}"
+        else:
+            self._next_heading = "Back to the tests of your command"
+
+    def _quit(self) -> None:
+        self._must_quit = True
+
+    def ask_to_suspend(self, *_: object) -> None:
+        """Handle Ctrl-Z. The loop does the work, because the signal may come at any moment."""
+        self._must_suspend = True
+
+    def _suspend(self) -> None:
+        """Wait for `fg` or `bg`. A run begins again then: it must neither write over the shell, nor lose its time."""
+        self._must_suspend = False
+        if self._run:
+            self.stop()
+            self._run_again()
+        self._terminal.suspend()
+
+
+def _forget_tests(files: set[Path]) -> None:
+    """Let the next selection import the tests again, and those helpers that are among these files."""
+    load_tests.cache_clear()
+    course_tests.cache_clear()
+    for file in files:
+        spec = getattr(sys.modules.get(file.stem), "__spec__", None)
+        if spec and spec.origin == str(file):
+            del sys.modules[file.stem]

@@ -17,13 +17,17 @@ import psutil
 import pytest
 
 from labs.course import inherited_course
+from labs.runner.options import TestOptions as Options
 from labs.runner.order import in_learning_order
 from labs.runner.selection import select
-from labs.runner.watch_mode import WatchedFiles, plan, syntax_errors
+from labs.runner.watch_files import WatchedFiles, syntax_errors
+from labs.runner.watch_plan import Stage, neighbour, plan
 from tests.commands import LIMIT, ROOT
 from tests.marked import MARK, marked
+from tests.runner.watched_submission import core_of, write_mistake
 
-WAITS: Final = "\n        if not self.acknowledged:\n            return\n"
+OWN_HEAD: Final = "from labs.testing import graded\nSUITE = 'viewservice'\n"
+OWN_TEST: Final = "@graded(part='A', points=1, within=10.0)\nasync def test_{0}(cluster):\n    'The {0} test.'\n"
 
 
 # --- the plan --------------------------------------------------------------------------------------------------------
@@ -61,15 +65,31 @@ def test_without_stages_the_failed_tests_run_first():
     assert next(plan(tests, {tests[1].id, tests[3].id})).tests == [tests[1], tests[3]]
 
 
+def test_the_stages_form_a_ring():
+    stages = [Stage("lab1", 1), Stage("lab1", 3), Stage("lab2", 1)]
+    assert [neighbour(stages, stage, 1) for stage in stages] == [*stages[1:], stages[0]]
+    assert [neighbour(stages, stage, -1) for stage in stages] == [stages[2], *stages[:2]]
+    assert neighbour(stages, Stage("counter", 0), 1) == stages[0]
+
+
 # --- what is watched -------------------------------------------------------------------------------------------------
 
 
 def watched(submission: Path | None, target: str) -> WatchedFiles:
-    return WatchedFiles(inherited_course(), submission, select(inherited_course(), [target]))
+    options = Options((target,), course=inherited_course(), submission=submission)
+    return WatchedFiles(options, select(options.course, [target]))
+
+
+def changed_by(files: WatchedFiles, file: Path, text: str, is_running: bool = False) -> list[str]:
+    """Save a file as many editors do, by replacing it. Return the names of the files that count as changed."""
+    file.parent.mkdir(parents=True, exist_ok=True)
+    file.with_name(".draft").write_text(text)
+    file.with_name(".draft").replace(file)
+    return [each.name for each in files.changes(is_running, lists_now=True)]
 
 
 def test_the_reference_solution_is_watched_if_the_tests_use_it(tmp_path: Path) -> None:
-    assert watched(None, "viewservice").folders == [ROOT / "lab1_pbservice"]
+    assert ROOT / "lab1_pbservice/roles.py" in watched(None, "viewservice").files
     assert ROOT / "lab2_kvpaxos/roles.py" in watched(tmp_path, "shardmaster").files
 
 
@@ -77,18 +97,68 @@ def test_sources_start_a_run_and_the_output_of_a_run_does_not(mine: Path) -> Non
     files = watched(mine, "viewservice")
 
     def save(name: str, text: str, is_running: bool = False) -> list[str]:
-        (mine / name).write_text(text)
-        return [file.name for file in files.changes(has_events=True, is_running=is_running)]
+        return changed_by(files, mine / name, text, is_running)
 
     assert save("timing.py", "TICK = 1") == []
     assert save("lab1_pbservice/new.py", "import timing") == ["new.py", "timing.py"]
     assert save("timing.py", "TICK = 20", is_running=True) == ["timing.py"]
     assert save("lab1_pbservice/peers.json", "[]") == ["peers.json"]
     assert save("lab1_pbservice/trace.txt", "ping", is_running=True) == []
-    for name in ("server.log", "README.md", "#new.py#", ".new.py.swp"):
+    for name in ("server.log", "README.md", "#new.py#", ".new.py.swp", "new.py~", "new.py.orig", "__pycache__/new.pyc"):
         assert save(f"lab1_pbservice/{name}", "text") == []
     (mine / "timing.py").unlink()
-    assert files.changes(has_events=False, is_running=False) == [mine / "timing.py"]
+    assert files.changes(is_running=False) == [mine / "timing.py"]
+
+
+def test_data_that_no_run_writes_can_be_saved_during_a_run(mine: Path) -> None:
+    files = watched(mine, "viewservice")
+    peers, state = mine / "lab1_pbservice/peers.json", mine / "lab1_pbservice/state.json"
+    assert changed_by(files, peers, "[]") == ["peers.json"]
+    assert changed_by(files, state, "[]", is_running=True) == []
+    files.runs_have_finished()
+    assert changed_by(files, state, "[1]", is_running=True) == []
+    assert changed_by(files, peers, "[1]", is_running=True) == ["peers.json"]
+    assert changed_by(files, peers, "[1, 2]", is_running=True) == []  # if it was a server, the runs must not go on
+
+
+def test_a_folder_inside_runs_is_watched_also_after_it_was_replaced(mine: Path) -> None:
+    demo = shutil.copytree(mine, mine.parent / "runs/demo")
+    files = watched(demo, "viewservice")
+    shutil.rmtree(demo)
+    assert files.changes(is_running=False)
+    shutil.copytree(mine, demo)
+    assert files.changes(is_running=False, lists_now=True)
+    assert changed_by(files, core_of(demo), "") == ["core.py"]
+    assert changed_by(files, demo / "lab.toml", "") == ["lab.toml"]
+
+
+def test_a_new_file_is_found_by_polling_alone(mine: Path) -> None:
+    files = watched(mine, "viewservice")
+    (mine / "lab1_pbservice/new.py").touch()
+    deadline = time.monotonic() + LIMIT
+    while not files.changes(is_running=False):
+        assert time.monotonic() < deadline
+        time.sleep(0.05)
+
+
+def test_helpers_and_new_tests_in_a_selected_folder_are_watched(mine: Path) -> None:
+    folder = mine / "tests"
+    folder.mkdir()
+    (folder / "watched_steps.py").touch()
+    (folder / "test_own.py").write_text("import watched_steps\n" + OWN_HEAD + OWN_TEST.format("first"))
+    files = watched(mine, str(folder))
+    assert changed_by(files, folder / "watched_steps.py", "import deeper") == ["watched_steps.py"]
+    assert changed_by(files, folder / "deeper.py", "def (") == ["deeper.py"]
+    assert changed_by(files, folder / "deeper.py", "") == ["deeper.py"]
+    assert changed_by(files, folder / "unused.py", "") == []
+    assert changed_by(files, folder / "more/test_new.py", "def test_unit(): pass") == []
+    assert changed_by(files, folder / "more/test_new.py", OWN_HEAD) == ["test_new.py"]
+
+
+def test_the_other_files_of_a_suite_are_not_watched() -> None:
+    names = {file.name for file in watched(None, "pbservice::test_single_primary").test_files}
+    assert "pbservice_helpers.py" in names
+    assert [name for name in names if name.startswith("test_")] == ["test_pbservice.py"]
 
 
 def test_syntax_errors_are_found_without_executing_the_code(tmp_path: Path) -> None:
@@ -117,6 +187,7 @@ class Watching:
         self._mark = uuid4().hex
         self.process = subprocess.Popen(
             [sys.executable, "-u", "-m", "labs", "test", *map(str, words), "--watch"],
+            stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
@@ -174,17 +245,7 @@ class Watching:
 
 @pytest.fixture
 def mine(tmp_path: Path) -> Path:
-    """A submission of lab 1 whose view service does not wait for the primary's acknowledgement."""
-    shutil.copytree(ROOT / "lab1_pbservice", tmp_path / "mine" / "lab1_pbservice")
-    core = core_of(tmp_path / "mine")
-    text = core.read_text()
-    assert text.count(WAITS) == 1
-    core.write_text(text.replace(WAITS, "\n"))
-    return tmp_path / "mine"
-
-
-def core_of(submission: Path) -> Path:
-    return submission / "lab1_pbservice" / "viewservice" / "core.py"
+    return write_mistake(tmp_path)
 
 
 @pytest.mark.parametrize("world", ["sim", "process"])
@@ -228,15 +289,15 @@ def test_a_change_interrupts_the_run_and_starts_another(mine: Path) -> None:
 
 @pytest.mark.slow
 def test_a_test_that_is_added_to_a_watched_file_runs(mine: Path) -> None:
-    head = "from labs.testing import graded\nSUITE = 'viewservice'\n"
-    test = "@graded(part='A', points=1, within=10.0)\nasync def test_{0}(cluster):\n    'The {0} test.'\n"
-    file = mine / "test_own.py"
-    file.write_text(head + test.format("first"))
+    head, test = OWN_HEAD, OWN_TEST
+    file, helper = mine / "test_own.py", mine / "own_steps.py"
+    helper.touch()
+    file.write_text("import own_steps\n" + head + test.format("first"))
     with Watching(file, "--world", "sim", "--seed", 1, "-n0", "--submission", mine) as watching:
         watching.until("Watching for changes")
-        file.write_text(head + "misspelt")
+        file.write_text("from own_steps import LIMIT\n" + head + test.format("first") + test.format("second"))
         watching.until("No test could run.")
-        file.write_text(head + test.format("first") + test.format("second"))
+        helper.write_text("LIMIT = 1")
         watching.until("2 passed")
         watching.end()
 

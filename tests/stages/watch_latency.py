@@ -30,7 +30,7 @@ def seconds_after_a_save(lab: Lab, stage: int, folder: Path) -> float:
     subprocess.run([*test, f"{lab.name}::stage{stage}"], stdout=subprocess.DEVNULL)  # now it is the current stage
     ours, theirs = pty.openpty()
     environment = os.environ | {"TERM": "xterm", "COLUMNS": "80", "LINES": "24"}
-    with subprocess.Popen([*test, lab.name, "--watch"], stdout=theirs, env=environment) as watch:
+    with subprocess.Popen([*test, lab.name, "--watch"], stdin=theirs, stdout=theirs, env=environment) as watch:
         os.close(theirs)
         read_until(ours, b"Checking the earlier|Watching for changes")
         time.sleep(2)  # the save usually has to stop the check of the earlier stages

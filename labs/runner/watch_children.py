@@ -1,0 +1,186 @@
+"""The programs that `lab test --watch` starts: the tests, the pager, the diagram and the debugger."""
+
+import os
+import shutil
+import signal
+import subprocess
+import sys
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import msgspec
+import psutil
+from rich.text import Text
+
+from labs.processes import process_control
+from labs.processes.shutdown_signals import defer_interrupt
+from labs.runner.graded_item import GradedItem
+from labs.runner.last_screen import DETAILS_FILE
+from labs.runner.open_failures import Record
+from labs.runner.options import TestOptions
+from labs.runner.watch_plan import WatchRun
+from labs.scoring.results import ATTEMPTS_FILE, RESULT_FILE, Attempt, RunResult, failures_in_order
+from labs.support import jsonlines
+from labs.support.paths import python_path, runs_folder
+from labs.support.run_folders import LATEST_LINK
+
+STOP_TIMEOUT: Final = 20.0
+"""Seconds that an interrupted run may take to clean up. After that it is killed, and its fork servers clean up."""
+VIEWER_STOP_TIMEOUT: Final = 1.0
+"""The same for the pager and the debugger."""
+_LAB: Final = (sys.executable, "-P", "-m", "labs")
+_NOT_STARTED: Final = (126, 127)
+"""The exit statuses of a shell that cannot start its command."""
+
+
+def _environment() -> dict[str, str]:
+    return dict(os.environ, PYTHONPATH=python_path())
+
+
+class WatchedFailure(NamedTuple):
+    """The failure that is on the screen."""
+
+    folder: Path
+    """The folder of its run."""
+    test: GradedItem
+    attempt: Attempt
+
+    @property
+    def details(self) -> Path:
+        """The file with all details. It is missing if there are none, as for code that is not written yet."""
+        return self.folder / DETAILS_FILE
+
+
+class TestProcess:
+    """One `lab test`. Its files are in the folder `scratch`, which the next one uses again."""
+
+    def __init__(self, options: TestOptions, run: WatchRun, scratch: Path) -> None:
+        self.is_shown = run.is_shown
+        self._tests = {test.id: test for test in run.tests}
+        self._result_file = scratch / RESULT_FILE
+        self._result_file.unlink(missing_ok=True)
+        targets = tuple(test.target for test in run.tests)
+        options = replace(options, targets=targets, keyword=None, json=self._result_file)
+        if not run.is_shown:
+            shutil.rmtree(scratch / "run", ignore_errors=True)
+            options = replace(options, out=scratch / "run", first=True, watched=False)
+        output = None if run.is_shown else subprocess.DEVNULL
+        with defer_interrupt():
+            self._process = subprocess.Popen(
+                [*_LAB, "test", *options.words()],
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=output,
+                env=_environment(),
+                process_group=0,  # Ctrl-C does not reach the new process; `stop` sends it the signal once
+                preexec_fn=partial(_prepare_child, os.getpid()),
+            )
+
+    def is_over(self) -> bool:
+        """Whether the process has ended."""
+        return self._process.poll() is not None
+
+    def stop(self) -> None:
+        """Stop the run, as Ctrl-C would. Return when it has cleaned up."""
+        self._process.send_signal(signal.SIGINT)
+        try:
+            self._process.wait(STOP_TIMEOUT)
+        except subprocess.TimeoutExpired:
+            self._process.kill()
+            self._process.wait()
+
+    def failed_tests(self) -> set[str] | None:
+        """Return the ids of the tests that have failed, or None if no test could run."""
+        try:
+            tests = msgspec.json.decode(self._result_file.read_bytes(), type=RunResult).tests
+        except (OSError, msgspec.MsgspecError):
+            return None
+        if all(test.cause in ("not loaded", "not built") for test in tests):
+            return None
+        return {test.id.partition("[")[0] for test in failures_in_order(tests)}
+
+    def failure(self) -> WatchedFailure | None:
+        """Return the failure that the run has shown, if any.
+
+        The run's folder is the one with the same results. `runs/latest` may belong to a `lab test` in another terminal.
+        """
+        for file in sorted(runs_folder().glob(f"*/{RESULT_FILE}"), reverse=True):
+            with suppress(OSError, ValueError, msgspec.MsgspecError):
+                if file.parent.name != LATEST_LINK and file.read_bytes() == self._result_file.read_bytes():
+                    return self._failure_in(file.parent)
+        return None
+
+    def _failure_in(self, folder: Path) -> WatchedFailure | None:
+        for attempt in failures_in_order(jsonlines.read(folder / ATTEMPTS_FILE, Attempt)):
+            if attempt.failure and attempt.item_id in self._tests:
+                return WatchedFailure(folder, self._tests[attempt.item_id], attempt)
+        return None
+
+
+def _prepare_child(watch: int) -> None:
+    process_control.die_with_parent(watch)
+    signal.signal(signal.SIGINT, signal.SIG_DFL)  # after `&` in a script, the watch ignores the signal of `stop`
+
+
+def _wait_for(process: subprocess.Popen[bytes]) -> int:
+    """Return the exit status of a process. If the watch has to end first, end the process, too."""
+    try:
+        return process.wait()
+    except KeyboardInterrupt:
+        with suppress(psutil.Error):
+            _end_with_children(psutil.Process(process.pid))
+        process.wait()
+        raise
+
+
+def _end_with_children(parent: psutil.Process) -> None:
+    """End a process and all below it. A shell would leave its pager running."""
+    alive = [parent, *parent.children(recursive=True)]
+    for number in (signal.SIGTERM, signal.SIGKILL):
+        for process in alive:
+            with suppress(psutil.Error):
+                process.send_signal(number)
+        _, alive = psutil.wait_procs(alive, VIEWER_STOP_TIMEOUT)
+
+
+def page(text: str, scratch: Path) -> None:
+    """Show a text with colours in $PAGER, or else in `less`. If neither can be started, print it."""
+    file = scratch / "details.txt"
+    environment = dict(os.environ, LESS=f"{os.environ.get('LESS', '')} -R")
+    for pager in filter(str.strip, (os.environ.get("PAGER", ""), "less")):
+        file.write_text(text if "less" in pager else Text.from_ansi(text).plain + "\n", encoding="utf-8")
+        with file.open("rb") as content:
+            if _wait_for(subprocess.Popen(pager, shell=True, stdin=content, env=environment)) not in _NOT_STARTED:
+                return
+    print(text, end="", flush=True)
+
+
+def debug(options: TestOptions, failure: WatchedFailure) -> None:
+    """Run `lab debug` on a failure, even if another terminal has shown another one since."""
+    Record(options).add_shown(failure.test, failure.attempt)
+    _wait_for(subprocess.Popen([*_LAB, "debug"], env=_environment()))
+
+
+class DiagramProcess:
+    """One `lab show`. The watch does not wait for it, because some browsers return only when they are closed."""
+
+    def __init__(self, failure: WatchedFailure, scratch: Path) -> None:
+        self._output = scratch / "show.txt"
+        with self._output.open("wb") as output:
+            self._process = subprocess.Popen(
+                [*_LAB, "show", str(failure.folder)],
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=output,
+                env=_environment(),
+                start_new_session=True,  # Ctrl-C must not close the browser
+            )
+
+    def result(self) -> str | None:
+        """Return the command's output as one line, or None if it still runs."""
+        if self._process.poll() is None:
+            return None
+        return "  ".join(self._output.read_text(errors="replace").splitlines())

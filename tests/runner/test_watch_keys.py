@@ -1,0 +1,244 @@
+"""Test the keys of `lab test --watch`: with made-up runs, and once as a real process in a real terminal."""
+
+import os
+import pty
+import re
+import select
+import shutil
+import signal
+import subprocess
+import sys
+import termios
+from collections.abc import Callable, Iterator
+from functools import partial
+from pathlib import Path
+from unittest.mock import MagicMock
+
+import psutil
+import pytest
+
+from labs.course import inherited_course
+from labs.runner import open_failures, watch_children, watch_mode
+from labs.runner.options import TestOptions as Options
+from labs.runner.order import in_learning_order
+from labs.runner.selection import select_for
+from labs.runner.watch_children import WatchedFailure
+from labs.runner.watch_plan import WatchRun
+from labs.runner.watch_terminal import KeyDecoder, WatchTerminal
+from labs.scoring.results import Failure
+from tests.commands import LIMIT, ROOT
+from tests.runner.watched_submission import core_of, write_mistake
+
+
+@pytest.fixture
+def mine(tmp_path: Path) -> Path:
+    return write_mistake(tmp_path)
+
+
+# --- the input -------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("reads", "keys"),
+    [
+        ([b"nq\r"], "nq\n"),
+        ([b"\x1b[An\x1b[1;5D\x1bOq\x1b[15~\x1b[[A\x1b\x1b[Bp"], "np"),
+        ([b"\x1bqr"], "r"),
+        ([b"\x1b", b"O", b"qr"], "r"),
+        ([b"\x1b[1;", b"2dr"], "r"),
+        ([b"\x1b", b"", b"q"], "q"),
+    ],
+)
+def test_escape_sequences_are_no_keys(reads: list[bytes], keys: str) -> None:
+    assert "".join(map(KeyDecoder().feed, reads)) == keys
+
+
+# --- what the keys do ------------------------------------------------------------------------------------------------
+
+
+class Session:
+    """A watch whose runs are made up. Stage 2 fails, and a run takes two turns of the loop."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch, submission: Path, world: str = "sim") -> None:
+        self.runs: list[str] = []
+        self.terminal = MagicMock(WatchTerminal, has_keys=True)
+        monkeypatch.setattr(watch_mode, "TestProcess", self._start)
+        monkeypatch.setattr(watch_mode, "failing_tests", lambda options: set())
+        options = Options(("viewservice",), course=inherited_course(), submission=submission, world="sim")
+        tests = in_learning_order(options.course, select_for(options))
+        failing = next(test for test in tests if test.position.stage == 2)
+        self._failure = WatchedFailure(submission.parent, failing, MagicMock(world=world))
+        self._failure.details.write_text("all details")
+        self._watcher = watch_mode.Watcher(options, tests, self.terminal, submission.parent)
+
+    def _start(self, options: Options, run: WatchRun, scratch: Path) -> MagicMock:
+        assert options.watched
+        self.runs.append("".join(sorted({str(test.position.stage) for test in run.tests})))
+        failed = {test.id for test in run.tests if test.position.stage == 2}
+        process = MagicMock(is_shown=run.is_shown)
+        process.is_over.side_effect = [False, True]
+        process.failed_tests.return_value = failed
+        process.failure.return_value = self._failure if failed else None
+        return process
+
+    def play(self, *steps: str | Callable[[], object]) -> None:
+        """Type a text or call a function in each turn of the loop. Then quit."""
+        remaining = iter([*steps, "q"])
+
+        def read_keys(seconds: float) -> str:
+            step = next(remaining)
+            if isinstance(step, str):
+                return step
+            step()
+            return ""
+
+        self.terminal.read_keys = read_keys
+        self._watcher.loop()
+
+    def footer(self) -> tuple[str, str]:
+        note, keys = self.terminal.show_footer.call_args.args
+        return note, keys.plain
+
+
+def test_only_the_keys_that_work_are_listed(monkeypatch: pytest.MonkeyPatch, mine: Path) -> None:
+    session = Session(monkeypatch, mine, world="process")
+    session.play("\nsdbh", "", "dbh")
+    assert session.terminal.pin_keys.call_args.args[0].plain == "r rerun  n/p stage  q quit"
+    assert session.footer()[1] == "Enter details  s diagram  r rerun  n/p stage  q quit"
+    assert session.runs == ["123"]
+    session.terminal.lent.assert_not_called()
+
+
+def test_a_chosen_stage_holds_until_it_is_undone(monkeypatch: pytest.MonkeyPatch, mine: Path) -> None:
+    session = Session(monkeypatch, mine)
+    footers = []
+    save = partial(core_of(mine).write_text, "")
+    session.play("", "", "nn", save, "pp", "", "", lambda: footers.append(session.footer()), "r", "b")
+    assert session.runs == ["123", "4", "4", "2", "2", "123"]
+    [(note, keys)] = footers
+    assert note == "You chose lab1::stage2. Watching for changes."
+    assert keys == "Enter details  s diagram  d debug  r rerun  n/p stage  b back  q quit"
+
+
+def test_only_a_save_in_the_debugger_starts_a_run(monkeypatch: pytest.MonkeyPatch, mine: Path) -> None:
+    written = iter([mine / "lab1_pbservice/state.json", core_of(mine)])
+    monkeypatch.setattr(watch_children, "debug", lambda *_: next(written).write_text(""))
+    session = Session(monkeypatch, mine)
+    counts = []
+    session.play("", "", "dq", lambda: counts.append(len(session.runs)), "d")
+    assert [*counts, len(session.runs)] == [1, 2]
+
+
+@pytest.mark.parametrize(("pager", "shown"), [("tr a-z A-Z", "RED\n"), ("no-such-pager", "\x1b[31mred\x1b[0m")])
+def test_the_details_are_paged_or_else_printed(monkeypatch, capfd, tmp_path, pager, shown):
+    (tmp_path / "tr").symlink_to(shutil.which("tr"))
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setenv("PAGER", pager)
+    watch_children.page("\x1b[31mred\x1b[0m", tmp_path)
+    assert capfd.readouterr().out == shown
+
+
+def test_the_failure_is_that_of_the_own_run_and_not_of_the_latest(monkeypatch, tmp_path):
+    monkeypatch.setattr(watch_children, "runs_folder", lambda: tmp_path / "runs")
+    monkeypatch.setattr(watch_children.TestProcess, "_failure_in", lambda self, folder: folder)
+    monkeypatch.setattr(subprocess, "Popen", MagicMock())
+    process = watch_children.TestProcess(Options(course=inherited_course()), WatchRun([]), tmp_path)
+    for folder, results in ((".", "ours"), ("runs/1", "ours"), ("runs/2", "theirs")):
+        (tmp_path / folder).mkdir(parents=True, exist_ok=True)
+        (tmp_path / folder / "result.json").write_text(results)
+    assert process.failure() == tmp_path / "runs/1"
+
+
+def test_the_debugger_opens_the_own_failure_and_not_the_latest(monkeypatch, tmp_path):
+    monkeypatch.setattr(open_failures, "runs_folder", lambda: tmp_path)
+    monkeypatch.setattr(subprocess, "Popen", MagicMock())
+    options = Options(("counter",), course=inherited_course(), world="sim")
+    ours, theirs, *_ = select_for(options)
+    attempt = MagicMock(world="sim", status="failed", failure=Failure("wrong", seed=7, replay="", folder=""))
+    open_failures.Record(options).add_shown(theirs, attempt)
+    watch_children.debug(options, WatchedFailure(tmp_path, ours, attempt))
+    record = open_failures.latest()
+    assert record
+    assert record.shown == open_failures.ShownFailure(ours.id, "sim", "")
+
+
+# --- in a terminal ---------------------------------------------------------------------------------------------------
+
+
+class Shell:
+    """A shell with job control in a pseudo-terminal. It neither edits lines nor restores the terminal's mode."""
+
+    def __init__(self, pager: str) -> None:
+        self._ours, self._theirs = pty.openpty()
+        termios.tcsetwinsize(self._theirs, (24, 80))
+        self._unread = ""
+        self.process = subprocess.Popen(
+            ["dash", "-i"],
+            env=os.environ | {"TERM": "xterm", "NO_COLOR": "1", "PS1": "prompt> ", "PAGER": pager},
+            preexec_fn=lambda: os.login_tty(self._theirs),
+        )
+
+    def type(self, text: str, until: str) -> str:
+        """Type a text, and return the output up to a match of the pattern `until`."""
+        os.write(self._ours, text.encode())
+        while not (match := re.search(until, self._unread)):
+            assert select.select([self._ours], [], [], LIMIT)[0], f"expected {until!r}, got {self._unread!r}"
+            self._unread += os.read(self._ours, 65536).decode(errors="replace")
+        read, self._unread = self._unread[: match.end()], self._unread[match.end() :]
+        return read
+
+    def mode(self) -> list[object]:
+        return termios.tcgetattr(self._theirs)
+
+    def processes(self) -> list[psutil.Process]:
+        return psutil.Process(self.process.pid).children(recursive=True)
+
+    def close(self) -> None:
+        for process in self.processes():
+            process.kill()
+        self.process.kill()
+        self.process.wait()
+        os.close(self._ours)
+        os.close(self._theirs)
+
+
+@pytest.fixture
+def shell() -> Iterator[Shell]:
+    if not shutil.which("dash"):
+        pytest.skip("other shells restore the terminal's mode themselves")
+    opened = Shell(pager="cat; stty -echo </dev/tty; echo paging; exec sleep 600")
+    yield opened
+    opened.close()
+
+
+@pytest.mark.slow
+def test_the_terminal_is_restored_whenever_the_watch_leaves_it(shell: Shell, mine: Path) -> None:
+    keys = "q(\x1b\\[0m)? quit"
+    usual = shell.mode()
+    test = f"{sys.executable} -m labs test viewservice -k waits_for_ack --world sim --seed 1 -n1 --submission {mine}"
+    shell.type(f"cd {ROOT}; {test} --watch &\n", until="Ctrl-C ends it")
+    assert shell.mode() == usual
+    shell.type("fg\n", until=keys)
+    assert shell.mode() != usual
+    shell.type("r", until=f"(?s)Watching for changes.*details.*{keys}")
+
+    shell.type("\x1a", until="Stopped")
+    assert shell.mode() == usual
+    shell.type("fg\n", until=keys)
+
+    assert "Viewserver waits for primary" in shell.type("\n", until="paging")
+    shell.type("\x03", until=keys)
+    shell.type("d", until="`help` lists the commands")
+    shell.type("quit\n", until=keys)
+
+    shell.type("\n", until="paging")
+    watch, *pager = shell.processes()
+    watch.send_signal(signal.SIGHUP)
+    shell.type("", until="(?s)no longer watching.*prompt> ")
+    shell.type("echo status $?\n", until="status 130")
+    assert shell.mode() == usual
+    assert not [process for process in pager if process.is_running() and process.status() != psutil.STATUS_ZOMBIE]
+
+    shell.type(f"{test} --watch; echo status $?\n", until=keys)
+    assert "\x1b[r" in shell.type("q", until="status 0")  # all rows scroll again
+    assert shell.mode() == usual
