@@ -5,6 +5,7 @@ used up the user's inotify watches. A lab has few files, so polling is cheap.
 """
 
 import os
+import re
 import time
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
@@ -24,6 +25,8 @@ MIN_LISTING_INTERVAL: Final = 0.5
 MAX_LISTING_SHARE: Final = 0.02
 """In a large folder, the searches are rarer, so that they take at most this share of the time."""
 PYTHON_SUFFIX: Final = ".py"
+_EDITOR_FILE: Final = re.compile(r".*\.(tmp|temp|sw[n-p]|crswap|save|rej|old|backup)[.\d]*|.*___jb_\w+___|4913")
+"""Drafts and backups that `lab_files` does not leave out. Vim makes the file 4913 to see whether it may write."""
 
 
 class _Listing(NamedTuple):
@@ -109,7 +112,7 @@ class WatchedFiles:
             files.add(self._submission / CONFIG_FILE)
             for package in self._packages:
                 files.update(lab_files.sources(self._course, self._submission, package).values())
-        return {Path(os.path.abspath(file)) for file in files}
+        return {Path(os.path.abspath(file)) for file in files if not _EDITOR_FILE.fullmatch(file.name)}
 
     def _references(self) -> list[Path]:
         """Return the packages of the reference solution that the tests may use."""

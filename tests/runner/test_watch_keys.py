@@ -2,6 +2,7 @@
 
 import os
 import pty
+import py_compile
 import re
 import select
 import shutil
@@ -118,6 +119,13 @@ def test_a_chosen_stage_holds_until_it_is_undone(monkeypatch: pytest.MonkeyPatch
     [(note, keys)] = footers
     assert note == "You chose lab1::stage2. Watching for changes."
     assert keys == "Enter details  s diagram  d debug  r rerun  n/p stage  b back  q quit"
+
+
+def test_a_save_deletes_the_compiled_file(monkeypatch: pytest.MonkeyPatch, mine: Path) -> None:
+    """Python would use it if the save has the same size and the same second as the previous one."""
+    compiled = Path(py_compile.compile(str(core_of(mine))) or "")
+    Session(monkeypatch, mine).play(partial(core_of(mine).write_text, ""))
+    assert not compiled.exists()
 
 
 def test_only_a_save_in_the_debugger_starts_a_run(monkeypatch: pytest.MonkeyPatch, mine: Path) -> None:

@@ -106,6 +106,8 @@ def test_sources_start_a_run_and_the_output_of_a_run_does_not(mine: Path) -> Non
     assert save("lab1_pbservice/trace.txt", "ping", is_running=True) == []
     for name in ("server.log", "README.md", "#new.py#", ".new.py.swp", "new.py~", "new.py.orig", "__pycache__/new.pyc"):
         assert save(f"lab1_pbservice/{name}", "text") == []
+    for name in ("new.py.tmp.4242.17", "new.py.save", "new.py.swp", "new.py___jb_old___", "4913"):
+        assert save(f"lab1_pbservice/{name}", "text") == []
     (mine / "timing.py").unlink()
     assert files.changes(is_running=False) == [mine / "timing.py"]
 
