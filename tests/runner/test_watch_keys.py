@@ -1,5 +1,6 @@
 """Test the keys of `lab test --watch`: with made-up runs, and once as a real process in a real terminal."""
 
+import math
 import os
 import pty
 import py_compile
@@ -19,7 +20,7 @@ import psutil
 import pytest
 
 from labs.course import inherited_course
-from labs.runner import open_failures, watch_children, watch_mode
+from labs.runner import open_failures, watch_children, watch_files, watch_mode
 from labs.runner.options import TestOptions as Options
 from labs.runner.order import in_learning_order
 from labs.runner.selection import select_for
@@ -129,6 +130,8 @@ def test_a_save_deletes_the_compiled_file(monkeypatch: pytest.MonkeyPatch, mine:
 
 
 def test_only_a_save_in_the_debugger_starts_a_run(monkeypatch: pytest.MonkeyPatch, mine: Path) -> None:
+    monkeypatch.setattr(watch_files, "MIN_LISTING_INTERVAL", 0)
+    monkeypatch.setattr(watch_files, "MAX_LISTING_SHARE", math.inf)
     written = iter([mine / "lab1_pbservice/state.json", core_of(mine)])
     monkeypatch.setattr(watch_children, "debug", lambda *_: next(written).write_text(""))
     session = Session(monkeypatch, mine)
@@ -214,7 +217,7 @@ class Shell:
 def shell() -> Iterator[Shell]:
     if not shutil.which("dash"):
         pytest.skip("other shells restore the terminal's mode themselves")
-    opened = Shell(pager="cat; stty -echo </dev/tty; echo paging; exec sleep 600")
+    opened = Shell(pager="cat; stty -echo -icrnl </dev/tty; echo paging; exec sleep 600")
     yield opened
     opened.close()
 
@@ -227,7 +230,8 @@ def test_the_terminal_is_restored_whenever_the_watch_leaves_it(shell: Shell, min
     shell.type(f"cd {ROOT}; {test} --watch &\n", until="Ctrl-C ends it")
     assert shell.mode() == usual
     shell.type("fg\n", until=keys)
-    assert shell.mode() != usual
+    watching = shell.mode()
+    assert watching != usual
     shell.type("r", until=f"(?s)Watching for changes.*details.*{keys}")
 
     shell.type("\x1a", until="Stopped")
@@ -236,6 +240,7 @@ def test_the_terminal_is_restored_whenever_the_watch_leaves_it(shell: Shell, min
 
     assert "Viewserver waits for primary" in shell.type("\n", until="paging")
     shell.type("\x03", until=keys)
+    assert shell.mode() == watching
     shell.type("d", until="`help` lists the commands")
     shell.type("quit\n", until=keys)
 
