@@ -78,9 +78,7 @@ class Reporter:
         """`items` are the tests that will run. `save` writes `result.json`, and `report` writes the HTML report."""
         self._options = options
         self._items = items
-        self._record = Record(options)
-        for item in items:  # now, because the user may edit the code while the tests run
-            self._record.code(item)
+        self._record = Record(options, items)
         self._announced: Attempt | None = None
         """The failure that has been printed before the end of the run."""
         self._unwritten_lines: set[str] = set()

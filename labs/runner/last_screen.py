@@ -172,14 +172,14 @@ class LastScreen:
         tools = [Text(f"{label:7} {command}") for label, command in self._tools(failure).items()]
         commands = [*tools, *self._replay(failure), *searches]
         foot = [*self._warnings(attempt), *self._page(attempt), *commands]
-        details = [*others, Text(), *self._status(), Text(), Text(attempt.title, "bold"), *whole, *foot]
-        if self._options.watched:
-            self._save(details[1:])
+        details = [Text(attempt.title, "bold"), *whole, *foot]
+        if self._options.watched:  # a pager opens at the top, and a terminal shows the end
+            self._save([*details, *others, Text(), *self._status()])
         elif not console.is_terminal or self._room().fits([*head, *whole, *foot]):
             self._print([*others, Text(), *head, *whole, *foot])
             return
         else:
-            self._print(details)
+            self._print([*others, Text(), *self._status(), Text(), *details])
         self._print([Text(), *self._short_screen(attempt, failure, searches)])
 
     def _short_screen(self, attempt: Attempt, failure: Failure, searches: list[Text]) -> list[Text]:

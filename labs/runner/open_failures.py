@@ -163,12 +163,15 @@ class SavedRecord(msgspec.Struct):
 class Record:
     """The record that belongs to the options of a run."""
 
-    def __init__(self, options: TestOptions) -> None:
+    def __init__(self, options: TestOptions, tests: Iterable[GradedItem] = ()) -> None:
+        """`tests` are about to run. Their code is read now, because the user may edit it while they run."""
         self._options = options
         self._file = None if options.out else _file_of(options)
         self._versions = CodeVersions(options.course, options.submission)
         submission = os.path.abspath(options.submission) if options.submission else ""
         self._saved = _read(self._file) or SavedRecord(str(options.course.file or ""), submission, options.patience)
+        for test in tests:
+            self.code(test)
 
     def code(self, test: GradedItem) -> str:
         """Return the version of the code that decides the test's result."""
@@ -270,7 +273,7 @@ def failing_tests(options: TestOptions) -> set[str]:
     failing = set()
     for test, by_world in saved.verdicts.items() if saved else ():
         for world, verdict in by_world.items():
-            seeds = {failed.run.seed for failed in verdict.failed_runs}
+            seeds = {run.seed for run in verdict.open_runs}
             is_repeated = world == "process" or options.seeds_by_time or not seeds.isdisjoint(options.seeds_from())
             if verdict.failure and world in options.worlds and is_repeated:
                 failing.add(test)

@@ -1,6 +1,7 @@
 """`lab test`: choose the graded tests, run them with pytest in this process, and write the results."""
 
 import os
+import shlex
 import sys
 from dataclasses import replace
 from functools import partial
@@ -220,7 +221,7 @@ def selected(options: TestOptions, search: bool = False) -> list[GradedItem]:
                 check_given_files(course, submission, suite.package)
                 raise BadUsage(
                     f"there is no {suite.package} in the submission {submission}. "
-                    f"To begin with it: {command()} new {suite.lab} {submission}"
+                    f"To begin with it: {command()} new {suite.lab} {shlex.quote(str(submission))}"
                 )
             check_runnable(course, submission, suite.package, options.world, options.sandbox)
             if unused := unused_changes(course, submission, suite.package):

@@ -19,11 +19,18 @@ from labs.processes import process_control
 from labs.processes.shutdown_signals import defer_interrupt
 from labs.runner.graded_item import GradedItem
 from labs.runner.last_screen import DETAILS_FILE
-from labs.runner.open_failures import Record
+from labs.runner.open_failures import Record, failing_tests
 from labs.runner.options import TestOptions
 from labs.runner.watch_plan import WatchRun
-from labs.scoring.results import ATTEMPTS_FILE, RESULT_FILE, Attempt, RunResult, failures_in_order
-from labs.support import jsonlines
+from labs.scoring.results import (
+    ATTEMPTS_FILE,
+    RESULT_FILE,
+    Attempt,
+    RunResult,
+    by_test,
+    failures_in_order,
+    read_attempts,
+)
 from labs.support.paths import python_path, runs_folder
 from labs.support.run_folders import LATEST_LINK
 
@@ -62,11 +69,14 @@ class TestProcess:
         self._tests = {test.id: test for test in run.tests}
         self._result_file = scratch / RESULT_FILE
         self._result_file.unlink(missing_ok=True)
+        self._options = options
+        self._hidden_folder = scratch / "run"
+        self._record = Record(options, () if run.is_shown else run.tests)
         targets = tuple(test.target for test in run.tests)
         options = replace(options, targets=targets, keyword=None, json=self._result_file)
         if not run.is_shown:
-            shutil.rmtree(scratch / "run", ignore_errors=True)
-            options = replace(options, out=scratch / "run", first=True, watched=False)
+            shutil.rmtree(self._hidden_folder, ignore_errors=True)
+            options = replace(options, out=self._hidden_folder, first=True, watched=False)
         output = None if run.is_shown else subprocess.DEVNULL
         with defer_interrupt():
             self._process = subprocess.Popen(
@@ -93,14 +103,21 @@ class TestProcess:
             self._process.wait()
 
     def failed_tests(self) -> set[str] | None:
-        """Return the ids of the tests that have failed, or None if no test could run."""
+        """Return the ids of the tests that have failed or still have an open failure, or None if no test could run."""
         try:
             tests = msgspec.json.decode(self._result_file.read_bytes(), type=RunResult).tests
         except (OSError, msgspec.MsgspecError):
             return None
         if all(test.cause in ("not loaded", "not built") for test in tests):
             return None
-        return {test.id.partition("[")[0] for test in failures_in_order(tests)}
+        failed = {test.id.partition("[")[0] for test in failures_in_order(tests)}
+        return failed | (failing_tests(self._options) & self._tests.keys())
+
+    def record_hidden_passes(self) -> None:
+        """Record the tests that a hidden run has passed. Its failure is recorded by the run that shows it."""
+        by_test_and_world = by_test(read_attempts(self._hidden_folder / ATTEMPTS_FILE))
+        passed = [attempts for attempts in by_test_and_world if all(each.status == "passed" for each in attempts)]
+        self._record.add_results((self._tests[attempts[0].item_id], attempts) for attempts in passed)
 
     def failure(self) -> WatchedFailure | None:
         """Return the failure that the run has shown, if any.
@@ -114,7 +131,7 @@ class TestProcess:
         return None
 
     def _failure_in(self, folder: Path) -> WatchedFailure | None:
-        for attempt in failures_in_order(jsonlines.read(folder / ATTEMPTS_FILE, Attempt)):
+        for attempt in failures_in_order(read_attempts(folder / ATTEMPTS_FILE)):
             if attempt.failure and attempt.item_id in self._tests:
                 return WatchedFailure(folder, self._tests[attempt.item_id], attempt)
         return None

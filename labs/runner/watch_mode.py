@@ -208,6 +208,8 @@ class Watcher:
         if finished.is_shown:
             self._failure = finished.failure()
             self._stage = Stage.of(self._failure.test) if self._failure else Stage.of(self._tests[-1])
+        else:
+            finished.record_hidden_passes()
         if failed is None:
             self._wait("No test could run.")
             return

@@ -17,6 +17,7 @@ import psutil
 import pytest
 
 from labs.course import inherited_course
+from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions as Options
 from labs.runner.order import in_learning_order
 from labs.runner.selection import select
@@ -262,6 +263,8 @@ def test_watching_while_a_mistake_is_corrected_and_a_syntax_error_is_made(mine: 
         core_of(mine).write_text(wrong + "\n")
         read = watching.until("The earlier tests still pass. Watching for changes")
         assert not any("First primary" in line for line in read)
+        record = Record(Options(course=inherited_course(), submission=mine))
+        assert record.has_passed(*select(inherited_course(), ["viewservice::test_first_primary"]))
         core_of(mine).write_text(right)
         watching.until("Since the last run: 1 fixed.")
         watching.until("2 passed in")
