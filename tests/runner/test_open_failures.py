@@ -239,7 +239,9 @@ def test_an_edit_changes_the_version_of_its_service_and_of_those_above(tmp_path)
 
 
 RUNS = st.builds(SimRun, st.sampled_from([1, 2, 184]), st.sampled_from(["", *EPISODES]))
-SOLUTIONS = st.builds(Solution, st.frozensets(RUNS, min_size=1, max_size=2), st.sampled_from(["KeyError", "NameError"]))
+SOLUTIONS = st.builds(
+    Solution, st.frozensets(RUNS, min_size=1, max_size=2), st.sampled_from(["KeyError", "NameError"]), st.just(True)
+)
 SEEDS = st.sampled_from([{}, {}, {}, {"seeds": 2}, {"seed": 1}, {"seed": 184}, {"seed": 184}])
 
 
