@@ -272,9 +272,17 @@ class Links(Recording):
 
     def trap_if(self, wants: Callable[[Message], bool], count: float = math.inf, holds: bool = True) -> Trap:
         """Like `trap`, for the messages on all tapped links for which `wants` is true."""
-        trap = Trap(self, self._catchers, wants, count, holds)
+        trap = Trap(self, self._catchers, wants, count, holds, self._record_trapped)
         self._traps.append(trap)
         return trap
+
+    def _record_trapped(self, message: Message, subkind: Subkind) -> None:
+        what = f"{message.method} from {message.src} to {message.dst}"
+        if message.is_reply:
+            what = f"the reply to {what}"
+        text = f"the test holds back {what}" if subkind == "hold message" else f"the test repeats {what}"
+        data = EventData(link=(message.src, message.dst), call=message._call_id, is_reply=message.is_reply)
+        self.record("note", "", text=text, subkind=subkind, data=data)
 
     @contextmanager
     def silence(self, servers: Sequence[str]) -> Iterator[None]:

@@ -14,6 +14,7 @@ import msgspec
 
 from labs.cluster.waiting import Timing
 from labs.support.text import params_text
+from labs.traces.kinds import Subkind
 
 MAX_HELD_MESSAGES: Final = 2000
 """A trap or a link holds at most this many messages. Further ones are lost: a longer list would block the harness."""
@@ -35,6 +36,8 @@ class Message(ABC):
         """Whether this is the reply."""
         self.is_held = False
         """Whether the message waits for `release` or `drop`."""
+        self._record: RecordMessage | None = None
+        """Set by the trap that has caught the message."""
 
     def release(self) -> None:
         """Let the message go on, if it is held. Neither a cut nor another trap stops it now.
@@ -55,6 +58,7 @@ class Message(ABC):
         """Deliver a copy of this request now. Nobody gets the reply to the copy. Raises `ValueError` for a reply."""
         if self.is_reply:
             raise ValueError("only a request can arrive twice: a caller ignores every reply after the first")
+        self._note("repeat message")
         self._copy()
 
     @abstractmethod
@@ -74,6 +78,11 @@ class Message(ABC):
         """The size of the message's fields as MessagePack, in bytes."""
         return len(memoryview(self._encoded()))
 
+    def _note(self, subkind: Subkind) -> None:
+        """Record what the test does with the message. Without this, a trace could not tell it from a random fault."""
+        if self._record and self._call_id:
+            self._record(self, subkind)
+
     @abstractmethod
     def _encoded(self) -> bytes | msgspec.Raw: ...
 
@@ -89,6 +98,8 @@ class Message(ABC):
 
 Interceptor = Callable[[Message], bool]
 """A function that is offered each message. It returns True if it takes the message out of the network."""
+RecordMessage = Callable[[Message, Subkind], None]
+"""A function that adds a note about a message to the trace."""
 
 
 def is_caught(message: Message, catchers: list[Interceptor]) -> bool:
@@ -103,7 +114,13 @@ class Trap:
     """Catches messages until it has enough of them, or is closed. `Cluster.trap` makes one."""
 
     def __init__(
-        self, timing: Timing, catchers: list[Interceptor], wants: Callable[[Message], bool], count: float, holds: bool
+        self,
+        timing: Timing,
+        catchers: list[Interceptor],
+        wants: Callable[[Message], bool],
+        count: float,
+        holds: bool,
+        record: RecordMessage | None = None,
     ) -> None:
         self.caught: list[Message] = []
         """All messages that the trap has caught, oldest first."""
@@ -112,6 +129,7 @@ class Trap:
         self._wants = wants
         self._count = count
         self._holds = holds
+        self._record = record
         self._returned = 0
         """The number of messages that `next` has returned."""
         self._caught_more = asyncio.Event()
@@ -120,8 +138,10 @@ class Trap:
     def _catch(self, message: Message) -> bool:
         if not self._wants(message):
             return False
+        message._record = self._record
         if self._holds:
             message.hold()
+            message._note("hold message")
         if len(self.caught) >= MAX_HELD_MESSAGES:
             message.drop()
             return self._holds

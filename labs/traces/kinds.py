@@ -47,6 +47,8 @@ Subkind = Literal[
     # Of "note". The names in backticks are fields of `EventData`.
     "hold replies",  # The replies on `link` are held back.
     "release replies",
+    "hold message",  # A trap holds back the request of `call` on `link`, or its reply if `is_reply`.
+    "repeat message",  # The test delivers a copy of the request of `call` on `link`.
     "stop message",  # A sweep stops the request of `call` on `link`, or its reply if `is_reply`.
     "release messages",  # The messages that the sweep has stopped go on.
     "abandon episode",  # They go on early, because the test's action waits for them.
@@ -120,6 +122,8 @@ KINDS: Final[dict[Kind | Subkind, KindInfo]] = {
     "answer": KindInfo("operation", "operation", "is answered", "cyan"),
     "log": KindInfo("log", "server", "writes: {text}"),
     "note": KindInfo("note", "run", colour="yellow"),
+    "hold message": KindInfo("note", "run", colour="yellow"),
+    "repeat message": KindInfo("note", "run", colour="yellow"),
     "stop message": KindInfo("note", "run", colour="yellow"),
     "release messages": KindInfo("note", "run", colour="yellow"),
     "abandon episode": KindInfo("note", "run", colour="yellow"),

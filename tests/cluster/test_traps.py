@@ -6,7 +6,9 @@ import pytest
 from echo_lab.roles import Echo, Texts
 
 from common.wire import encode
+from labs.traces import events
 from tests.cluster.test_faults import SOON, begin, received, start, strike
+from tests.simulating import run
 
 LAB = "echo_lab"
 
@@ -44,6 +46,24 @@ def test_a_caught_message(play, replies, faults, then, result, arrived):
             await received(cluster, *arrived)
 
     play(scenario)
+
+
+def test_the_trace_says_which_message_a_trap_has_held_or_repeated(tmp_path):
+    async def scenario(cluster):
+        await start(cluster)
+        cluster.trap("a", "b", "Echo", replies=True, holds=False)
+        trap = cluster.trap("a", "b", "Echo")
+        call = begin(cluster)
+        await trap.next(SOON)
+        trap.release()
+        await call
+        trap.repeat()
+
+    assert run(scenario, LAB, 1, folder=tmp_path).status == "passed"
+    _, trace = events.read(tmp_path / events.FILE)
+    (request,) = [each for each in trace if (each.kind, each.src) == ("request", "a")]
+    notes = [(each.subkind, each.data.call) for each in trace if each.kind == "note"]
+    assert notes == [("hold message", request.id), ("repeat message", request.id)]
 
 
 def test_a_message_has_the_size_of_its_encoded_fields(play):
