@@ -1,5 +1,6 @@
 """Test the sequence diagram of a story. Most stories are made up, so that their choice of lines does not matter."""
 
+import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, Final
@@ -223,3 +224,11 @@ def test_the_timeline_names_the_server_that_answered_only_if_the_story_does(open
     assert page.inner_text(".explains").startswith("pb-1 gave the answer at 0.903 s")
     page = opened(*old_primary(), [Line(time=0.905, text='ck-1 gets "1"', kind="failure", event=18, dst=("ck-1",))])
     assert page.locator(".explains").is_hidden()
+
+
+@pytest.mark.slow
+def test_any_label_of_a_role_fits_the_sentences_about_the_server_that_answered(opened: Open) -> None:
+    header, found = old_primary()
+    found = [event for event in found if not (event.method == "Ping" and event.id == 2)]  # the acknowledgement
+    text = opened(header, found, old_primary_story()).inner_text(".explains")
+    assert re.search(r"\. Its role at that time: told to be primary of view \d\.", text), text

@@ -834,9 +834,12 @@ export function culpritText(trace, {event, call, lane, states}) {
   if (!call) return `${trace.lanes[lane].name} exited unexpectedly ${when}.`;
   const name = trace.lanes[call.to].name, verb = call.replied >= 0 ? "gave the answer" : "got the request";
   const broken = states.filter((band) => band.kind === "cut" || band.kind === "deaf" || (band.ofProcess && band.kind !== "dead"));
-  const believes = states.find((band) => band.role);
-  const state = [...broken.map((band) => band.text), ...(believes ? [`believes that it is the ${believes.text}`] : [])];
-  return `${name} ${verb} ${when}.${state.length ? ` It ${state.join(", and ")}.` : ""}`;
+  const sentences = [`${name} ${verb} ${when}.`];
+  if (broken.length) sentences.push(`It ${broken.map((band) => band.text).join(", and ")}.`);
+  // A lab's table words its labels freely, so a label cannot continue a sentence.
+  const labelled = states.find((band) => band.role);
+  if (labelled) sentences.push(`Its role at that time: ${labelled.text}.`);
+  return sentences.join(" ");
 }
 
 export function arrowText(trace, arrow) {
