@@ -4,17 +4,18 @@ import textwrap
 from collections.abc import Sequence
 from typing import Final, Literal, NamedTuple
 
+from labs.story.contractions import contracted
 from labs.support.text import printable_line
 from labs.traces.state_table import truncate_line
 
 MAX_LINE_LENGTH: Final = 450
 """The terminal cuts the text of a line at this length."""
 
-LineKind = Literal["message", "operation", "fault", "death", "note", "failure"]
+LineKind = Literal["message", "held messages", "operation", "fault", "death", "note", "failure"]
 """The kinds of line.
 
-The diagram draws a `message` as an arrow. An `operation` or the `failure` gets an arrow only if the trace shows who
-answered.
+The diagram draws a `message` as an arrow, and `held messages` if they have one sender. An `operation` or the `failure`
+gets an arrow only if the trace shows who answered.
 """
 DeliveryStatus = Literal["", "lost", "held", "late", "reply lost"]
 """What became of a message. A delayed message can have two lines: `held` where it is sent, `late` where it arrives."""
@@ -50,13 +51,14 @@ class Line(NamedTuple):
 def rows_of(lines: Sequence[Line], columns: int = 100) -> list[str]:
     """Return the rows for a terminal of this width. Each line begins with its time in seconds."""
     width = max((len(f"{line.time:.4f}") for line in lines), default=0)
-    wrapper = textwrap.TextWrapper(columns - width - 2, subsequent_indent="    ", break_on_hyphens=False)
+    texts = contracted(truncate_line(printable_line(line.text), MAX_LINE_LENGTH) for line in lines)
     rows = []
-    for line in lines:
-        wrapped = wrapper.wrap(truncate_line(printable_line(line.text), MAX_LINE_LENGTH))
+    for line, text in zip(lines, texts, strict=True):
+        rows += _wrapped(f"{line.time:{width}.4f}", text, columns)
         for remark in line.remarks:
-            wrapped += wrapper.wrap(f"^ {remark}")
-        for number, row in enumerate(wrapped):
-            time = "" if number else f"{line.time:.4f}"
-            rows.append(f"{time:>{width}}  {row}")
+            rows += _wrapped(" " * width, f"^ {remark}", columns)
     return rows
+
+
+def _wrapped(time: str, text: str, columns: int) -> list[str]:
+    return textwrap.wrap(text, columns, initial_indent=f"{time}  ", subsequent_indent="    ", break_on_hyphens=False)

@@ -1,0 +1,77 @@
+"""Leave out the words that a story would only repeat. A terminal has few rows; the diagram keeps the whole text.
+
+Unlike `abbreviate_messages`, this loses nothing: the reader can restore each text from the rows above it.
+"""
+
+import re
+from collections.abc import Iterable, Iterator
+from typing import Final
+
+from labs.story.server_groups import format_names, stem
+
+MIN_REFERENCE_LENGTH: Final = 24
+"""Fields with fewer characters are quicker to read again than to look up."""
+REFERENCE: Final = "as above"
+
+_STRING: Final = r'"(?:[^"\\]|\\.)*"'
+_TOKEN: Final = re.compile(rf"{_STRING}|(?P<opening>\w*\()|(?P<closing>\))")
+_NAME_OF_TYPE: Final = re.compile(rf"{_STRING}|\b(?P<field>\w+)=(?P<type>\w+)\(")
+_FIRST_FIELD: Final = re.compile(rf"{_STRING}|\b(?P<type>\w+)\((?P<field>\w+)=")
+_LIST_OF_NAMES: Final = re.compile(rf'{_STRING}|\[(?P<names>"[\w-]+-\d+"(?:, "[\w-]+-\d+")+)\]')
+
+
+def contracted(texts: Iterable[str]) -> Iterator[str]:
+    """Yield the texts of a story's lines without their repetitions.
+
+    Example:
+        - ck-1 → kv-0: Execute(op=Op(kind="put", key="a", value="1")) → Value(value="")
+        - kv-0 → kv-1: Accept for instance 3: Op(kind="put", key="a", value="1") → Accepted
+        + ck-1 → kv-0: Execute(Op(kind="put", key="a", value="1")) → Value("")
+        + kv-0 → kv-1: Accept for instance 3: Op(as above) → Accepted
+    """
+    latest_fields: dict[str, str] = {}
+    for text in texts:
+        short = _NAME_OF_TYPE.sub(_without_field_name, text)
+        short = _FIRST_FIELD.sub(_without_field_name, short)
+        yield _with_references(_LIST_OF_NAMES.sub(_as_group, short), latest_fields)
+        if text.endswith("…"):  # the line was cut, maybe inside a record that is now the latest of its type
+            latest_fields.clear()
+
+
+def _without_field_name(match: re.Match[str]) -> str:
+    """Leave out the name of a field if the name of the type beside it says the same, as in `config=Config(`."""
+    if match["field"] and match["type"].endswith(match["field"].capitalize()):
+        return f"{match['type']}("
+    return match[0]
+
+
+def _as_group(match: re.Match[str]) -> str:
+    """Write `["kv-0", "kv-1"]` as the story writes these servers elsewhere."""
+    names = re.findall(r"[\w-]+", match["names"] or "")
+    return f"[{format_names(names)}]" if len(set(map(stem, names))) == 1 else match[0]
+
+
+def _with_references(text: str, latest_fields: dict[str, str]) -> str:
+    """Refer to the latest record of the same type if it reads the same. Update `latest_fields`, its text by type."""
+    parts, done = [], 0
+    for name, start, end in _outer_records(text):
+        fields = text[start:end]
+        if latest_fields.get(name) == fields and len(fields) >= MIN_REFERENCE_LENGTH:
+            parts += [text[done:start], REFERENCE]
+        else:
+            parts += [text[done:start], _with_references(fields, latest_fields)]
+            latest_fields[name] = fields
+        done = end
+    return "".join(parts) + text[done:]
+
+
+def _outer_records(text: str) -> Iterator[tuple[str, int, int]]:
+    """Yield the type of each record that is in no other one, and where its fields begin and end."""
+    opened: list[re.Match[str]] = []
+    for token in _TOKEN.finditer(text):
+        if token["opening"]:
+            opened.append(token)
+        elif token["closing"] and opened:
+            opening = opened.pop()
+            if not opened and opening[0] != "(":
+                yield opening[0], opening.end(), token.start()

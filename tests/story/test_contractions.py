@@ -1,0 +1,26 @@
+"""The terminal leaves out only such words as the reader can restore."""
+
+import pytest
+
+from labs.story.contractions import contracted
+
+OLD, NEW = 'Write(client=7, key="a", value="old")', 'Write(client=7, key="a", value="new")'
+
+
+@pytest.mark.parametrize(
+    ("texts", "last"),
+    [
+        ([OLD, OLD], "Write(as above)"),
+        ([OLD, f"Forward(viewnum=2, writes=[{OLD}])"], "Forward(viewnum=2, writes=[Write(as above)])"),
+        ([f"Forward({OLD})", OLD], "Write(as above)"),
+        ([OLD, NEW, OLD], OLD),
+        ([OLD, f"{NEW[:-4]}…", OLD], OLD),
+        (['Read(key="a")'] * 2, 'Read(key="a")'),
+        (['Found(config=Config(num=1)) → Value(value="")'], 'Found(Config(num=1)) → Value("")'),
+        (["Decision(n=1, old=Config(num=1))"], "Decision(n=1, old=Config(num=1))"),
+        (['Join(["kv-1-0", "kv-1-1"], ["kv-1-0", "kv-2-0"])'], 'Join([kv-1-0,1], ["kv-1-0", "kv-2-0"])'),
+        (['Put("op=Op(", "Value(value=")'], 'Put("op=Op(", "Value(value=")'),
+    ],
+)
+def test_a_repetition_is_left_out(texts, last):
+    assert list(contracted(texts))[-1] == last
