@@ -12,7 +12,7 @@ To work out the story of a trace by hand, follow these steps. The head of each m
 1. Find the failing operation, the subject and the moment of the failure (`failure_focus`). Ignore all later events.
 2. Take the calls that a needed fault has hit or a sweep has stopped, with their retries (`fault_evidence`). Add the
    clerks' calls for the operations that the check has compared or that wrote a value in dispute
-   (`conflicting_answers`).
+   (`conflicting_answers`). If the check has compared two reads, add the changes between them.
 3. Add the calls for the first of these kinds of failure that fits:
 
    - A server crashes or loops: the last message that reached it, and the test's last changes (`server_inputs`).
@@ -27,9 +27,12 @@ To work out the story of a trace by hand, follow these steps. The head of each m
 5. Complete each call of an agreement to its whole broadcast, and each repeated call to its series (`repeated_calls`).
 6. Add the faults of the servers in these calls (`fault_evidence`), who was in charge (`role_changes`), and the writes
    that never reached the server with the wrong answer (`missed_writes`).
-7. Sort the lines by their place in the trace, and end with the failure (`build_story`).
+7. Add the other messages that the test has held back or repeated, with their arrival (`held_messages`).
+8. Above Paxos, give the messages that carry one value of a log a single line (`log_values`).
+9. Sort the lines by their place in the trace, and end with the failure (`build_story`).
 
-A wrong computation, such as an uneven configuration, skips steps 2 to 6: its story has only the compared requests.
+A wrong computation, such as an uneven configuration, skips steps 2 to 6: its story has only the compared requests, the
+changes between them, and what the test has held back.
 
 The other modules choose no evidence. These read the trace:
 
@@ -37,6 +40,7 @@ The other modules choose no evidence. These read the trace:
 * `call_outcomes`: What became of each request. `call_lists` picks from lists of calls.
 * `relevance`: Whether a message is about the subject.
 * `server_groups`, `agreement_methods`: Which servers belong together, and by which calls they agree.
+* `log_requests`, `contested_instances`: The values of a log in a request, and whether an instance has two decisions.
 * `failing_operation`, `disputed_values`, `subject_from_message`: The parts of a focus that the check has not stated.
 
 These write the story:
@@ -44,6 +48,6 @@ These write the story:
 * `call_layout`, `call_narrator`: Which calls share a line, and the words for them.
 * `message_text`, `abbreviate_messages`: The text of one message.
 * `operation_lines`: The lines of operations, and the last line.
-* `lines`: A line, and its rows in a terminal.
+* `lines`, `contractions`: A line, and its rows in a terminal.
 * `table_text`: The state table. `attach_to_failure` adds it and the story to a `Failure`.
 """

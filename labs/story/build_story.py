@@ -8,7 +8,7 @@ from collections.abc import Collection, Sequence
 from typing import Final, NamedTuple
 
 from labs.course import Course
-from labs.story import conflicting_answers, fault_evidence
+from labs.story import conflicting_answers, fault_evidence, held_messages
 from labs.story.call_lists import without_none
 from labs.story.call_narrator import Narrator
 from labs.story.call_outcomes import Call
@@ -17,7 +17,7 @@ from labs.story.hang_evidence import unfinished_calls
 from labs.story.lines import Line
 from labs.story.missed_writes import describe_missed_writes
 from labs.story.operation_lines import compared_operations, last_line
-from labs.story.repeated_calls import with_repeats, with_their_rounds
+from labs.story.repeated_calls import CallSeries, with_repeats, with_their_rounds
 from labs.story.role_changes import role_lines
 from labs.story.stuck_server import answered_too_late, stuck_server_inputs
 from labs.story.trace_index import TraceIndex
@@ -102,7 +102,7 @@ def story_of(header: Header, events: Sequence[Event], course: Course | None = No
 
 
 def _input_and_output(run: TraceIndex, last: Line) -> list[Line]:
-    """Return only the compared requests of a wrong computation. No message or fault explains it.
+    """Return the compared requests of a wrong computation, and the test's own steps. No value's path explains it.
 
     Example:
         + the test → mck: Query(-1) → Config(num=2, shards=[1 (5 times), 2 (5 times)])
@@ -110,7 +110,23 @@ def _input_and_output(run: TraceIndex, last: Line) -> list[Line]:
           mck answers the test's Query(-1) with Config(num=3, shards=[0 (5 times), 2 (5 times)])
     """
     series = [[call] for call in conflicting_answers.compared_calls(run)]
-    return Narrator(run, series, [last]).lines()
+    return _with_calls(run, series, [], last)
+
+
+def _with_calls(
+    run: TraceIndex, series: Sequence[CallSeries], lines: Sequence[Line], last: Line, ongoing: Sequence[Call] = ()
+) -> list[Line]:
+    """Add the chosen calls to a story's other `lines`, and what the test has held back or changed besides them."""
+    chosen = {call for each in series for call in each}
+    few = held_messages.few_held_calls(run, chosen)
+    shown = chosen.union(few)
+    lines = [
+        *lines,
+        *held_messages.many_held_lines(run, shown),
+        *conflicting_answers.changes_between_answers(run, shown),
+    ]
+    all_series = [*series, *([call] for call in few)]
+    return lines + Narrator(run, all_series, [*lines, last], ongoing).lines()
 
 
 def _evidence(run: TraceIndex, verdict: RunVerdict, course: Course | None, last: Line) -> list[Line]:
@@ -131,7 +147,7 @@ def _evidence(run: TraceIndex, verdict: RunVerdict, course: Course | None, last:
     ]
     not_in_last_line = [call for call in calls if call.request.id not in last.calls]
     series = with_repeats(run, not_in_last_line, chosen.exact, chosen.ongoing)
-    lines += Narrator(run, series, [*lines, last], chosen.ongoing).lines()
+    lines = _with_calls(run, series, lines, last, chosen.ongoing)
     lines += fault_evidence.cut_lines(run, [*lines, last])
     return fault_evidence.mark_needed_faults(run, lines, needed)
 

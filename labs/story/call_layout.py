@@ -2,7 +2,8 @@
 
 A line shows a call at the time of its sending, together with its reply. That must not suggest a wrong order. So equal
 requests to several servers share a line only if nothing else is told between them, and a message that arrives after
-another line gets a second line for its arrival.
+another line gets a second line for its arrival. The calls that carry one value of a log share a line in any case
+(`log_values`), which then has the times of the later ones.
 """
 
 from collections.abc import Sequence
@@ -11,6 +12,7 @@ from typing import Final, Literal, NamedTuple
 from labs.story.call_lists import in_order, last_of
 from labs.story.call_outcomes import SIMULTANEOUS_SECONDS, Call
 from labs.story.lines import Line
+from labs.story.log_values import calls_by_value
 from labs.story.repeated_calls import CallSeries
 from labs.story.trace_index import TraceIndex
 from labs.traces.events import HARNESS
@@ -30,16 +32,21 @@ class Delivery(NamedTuple):
 class CallLayout:
     """The calls of a story, arranged in lines."""
 
-    def __init__(self, run: TraceIndex, series: Sequence[CallSeries], others: Sequence[Line]) -> None:
-        """`others` are the story's other lines."""
+    def __init__(
+        self, run: TraceIndex, series: Sequence[CallSeries], others: Sequence[Line], ongoing: Sequence[Call]
+    ) -> None:
+        """`others` are the story's other lines. The `ongoing` calls are those of a hang."""
         self._run = run
         self._other_lines_at = [line.event for line in others]
         self.series = {each[0]: each for each in series}
         """Each series of repeats, by its first call."""
         self.calls = in_order(self.series)
         """The first call of each series."""
-        self.broadcasts = self._broadcasts()
-        """The calls of each line at which requests are sent."""
+        self.values = calls_by_value(run, self.calls, ongoing)
+        """The calls of each line about a value of a log."""
+        self.of_values = {call for value in self.values for call in value.calls}
+        self.broadcasts = self.broadcasts_of([call for call in self.calls if call not in self.of_values])
+        """The calls of each other line at which requests are sent."""
         self.told_apart = self._overtaken_deliveries()
         """The arrivals that get a line of their own, in order."""
 
@@ -47,9 +54,10 @@ class CallLayout:
         """Whether a call stands for several."""
         return len(self.series[call]) > 1
 
-    def _broadcasts(self) -> list[list[Call]]:
+    def broadcasts_of(self, single_calls: Sequence[Call]) -> list[list[Call]]:
+        """Put equal requests to several servers together."""
         broadcasts: list[list[Call]] = []
-        for call in self.calls:
+        for call in single_calls:
             equal = last_of(calls for calls in broadcasts if calls[0].identity == call.identity)
             if equal and self._can_share_line(call, equal, is_newest=equal is broadcasts[-1]):
                 equal.append(call)
@@ -91,25 +99,41 @@ class CallLayout:
             + b's reply to the first Elect arrives at a: Done()
         """
         lines_at = self._other_lines_at + [calls[0].sent_at for calls in self.broadcasts]
+        for value in self.values:
+            lines_at += [calls[0].sent_at for calls in self.broadcasts_of(value.calls)]
         slow = []
         for call in self.calls:
             slow += self._slow_deliveries(call)
         overtaken = []
         for delivery in sorted(slow, key=lambda each: each.event):
+            if delivery.call in self.of_values and not (delivery.call.held or delivery.call.is_copied):
+                continue  # the value's line has the time
             arrivals_at = [other.event for other in slow if other.call.identity != delivery.call.identity]
             if any(delivery.call.sent_at < at < delivery.event for at in lines_at + arrivals_at):
                 overtaken.append(delivery)
         return overtaken
 
     def _slow_deliveries(self, call: Call) -> list[Delivery]:
-        """Return the slow arrival of a request or else of its reply, and the arrivals of its last copies."""
+        """Return the slow arrival of a request or else of its reply, and the arrivals of its last copies.
+
+        A held message counts as slow. A test may release it at once, only to change the order of the arrivals.
+        """
         if self.is_repeated(call):
             return []
-        events = self._run.events
         slow = []
-        if call.arrived_at and events[call.arrived_at[0]].t > call.request.t + SIMULTANEOUS_SECONDS:
+        if call.arrived_at and self._is_slow(call, "request"):
             slow.append(Delivery(call.arrived_at[0], "request", call))
-        elif call.reply and call.returned_at and events[call.returned_at].t > call.reply.t + SIMULTANEOUS_SECONDS:
+        elif call.returned_at and self._is_slow(call, "reply"):
             slow.append(Delivery(call.returned_at, "reply", call))
         copies_at = call.arrived_at[1:]
         return slow + [Delivery(at, "copy", call) for at in copies_at[-MAX_COPIES:]]
+
+    def _is_slow(self, call: Call, message: Literal["request", "reply"]) -> bool:
+        """Whether a request or a reply that has arrived was held back, or has not arrived at once."""
+        if call.held == message:
+            return True
+        if message == "request":
+            return self._run.events[call.arrived_at[0]].t > call.request.t + SIMULTANEOUS_SECONDS
+        if call.reply is None or call.returned_at is None:
+            return False
+        return self._run.events[call.returned_at].t > call.reply.t + SIMULTANEOUS_SECONDS

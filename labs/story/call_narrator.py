@@ -4,21 +4,17 @@ The evidence has chosen the calls, and `call_layout` decides which of them share
 """
 
 from collections.abc import Sequence
-from typing import Final
 
 from labs.story.call_layout import CallLayout, Delivery
 from labs.story.call_lists import group_calls
 from labs.story.call_outcomes import LATE_THRESHOLD_SECONDS, SIMULTANEOUS_SECONDS, Call
 from labs.story.lines import DeliveryStatus, Line
-from labs.story.message_text import message_text
+from labs.story.log_values import ValueCalls
+from labs.story.message_text import MAX_REPLY_LENGTH, MAX_REQUEST_LENGTH, message_text, part_text, status_text
 from labs.story.repeated_calls import CallSeries, round_of
 from labs.story.server_groups import format_names
 from labs.story.trace_index import TraceIndex
 from labs.traces.events import HARNESS, Event
-
-MAX_REQUEST_LENGTH: Final = 160
-MAX_REPLY_LENGTH: Final = 100
-"""A request and a reply are shortened to about this many characters. Different replies in one line share their room."""
 
 
 class Narrator:
@@ -30,13 +26,13 @@ class Narrator:
         """`others` are the story's other lines. The `ongoing` calls of a hang stand for many similar ones."""
         self._run = run
         self._ongoing = ongoing
-        self._layout = CallLayout(run, series, others)
+        self._layout = CallLayout(run, series, others, ongoing)
 
     def lines(self) -> list[Line]:
         """Return the lines, in any order."""
-        lines = []
-        for calls in self._layout.broadcasts:
-            lines.append(self._sending(calls))
+        layout = self._layout
+        lines = [*map(self._sending, layout.broadcasts), *map(self._value_line, layout.values)]
+        for calls in [*layout.broadcasts, *(value.calls for value in layout.values)]:
             lines += [self._arriving(deliveries) for deliveries in self._late_arrivals(calls)]
         return lines
 
@@ -67,12 +63,13 @@ class Narrator:
 
     # --- the line at which a request is sent -------------------------------------------------------------------------
 
-    def _sending(self, calls: Sequence[Call]) -> Line:
+    def _sending(self, calls: Sequence[Call], request: str = "") -> Line:
+        """Return the line of equal requests. `request` replaces their usual text."""
         first = calls[0]
         room = MAX_REPLY_LENGTH // max(1, len({call.outcome for call in calls if call.reply}))
         in_order = sorted(calls, key=lambda call: (call.reply is None, call.dst))
         outcomes = group_calls(in_order, lambda call: self._outcome(call, room))
-        sent = self._brief(first, first.request, MAX_REQUEST_LENGTH) + self._how_often(calls)
+        sent = (request or self._brief(first, first.request, MAX_REQUEST_LENGTH)) + self._how_often(calls)
         if len(outcomes) == 1:
             label = f"{sent} → {next(iter(outcomes))}"
             text = f"{_caller(first)} → {_callees(calls)}: {label}"
@@ -85,6 +82,23 @@ class Narrator:
         ids = _ids(first_and_last_repeats)
         callees = tuple(call.dst for call in calls)
         return Line(first.request.t, text, ids, "message", first.sent_at, first.src, callees, label, self._fate(calls))
+
+    def _value_line(self, value: ValueCalls) -> Line:
+        """Return one line for the calls that carry a value. Only the first request is written with that value."""
+        first = value.calls[0]
+        others = [each.entry.value for each in self._layout.values]
+        text = part_text(self._run, first, first.request, value.entry.value, MAX_REQUEST_LENGTH, others)
+        instance = "" if value.entry.instance is None else f" for instance {value.entry.instance}"
+        beginning, *later = self._layout.broadcasts_of(value.calls)
+        line = self._sending(beginning, f"{first.method}{instance}: {text}")
+        for calls in later:
+            step = self._sending(calls, calls[0].method)
+            when = f"at {step.time:.4f} s," if step.time > line.time + SIMULTANEOUS_SECONDS else "then"
+            reached = dict.fromkeys(name for name in (*line.dst, step.src, *step.dst) if name != line.src)
+            text = f"{line.text}; {when} {step.text}"
+            fate = line.fate if line.fate == step.fate else ""
+            line = line._replace(text=text, calls=line.calls + step.calls, dst=tuple(reached), label="", fate=fate)
+        return line
 
     def _how_often(self, calls: Sequence[Call]) -> str:
         series = [self._layout.series[call] for call in calls]
@@ -112,7 +126,8 @@ class Narrator:
     def _fate(self, calls: Sequence[Call]) -> DeliveryStatus:
         """Return what has become of these calls, if that is the same for all."""
         if not any(call.arrived_at for call in calls):
-            return "held" if any(call.is_open for call in calls) else "lost"
+            is_waiting = any(call.is_open or (call.held and not call.lost) for call in calls)
+            return "held" if is_waiting else "lost"
         if all("request" in self._told_apart(call) for call in calls):
             return "held"
         return "reply lost" if all(call.lost == "reply" for call in calls) else ""
@@ -121,26 +136,35 @@ class Narrator:
         """Say what has become of a call. Leave out the arrivals that get a line of their own."""
         apart = self._told_apart(call)
         if "request" in apart:
-            held = "held back by the episode" if call.stopped == "request" else "delayed"
+            held = "held back" if "request" in (call.held, call.stopped) else "delayed"
             gave_up_first = call.failure and call.failure.t <= self._time(call.arrived_at[0])
             return f"{held}, and {_caller(call)} gives up" if gave_up_first else held
         if "reply" in apart:
-            return "the episode holds the reply back" if call.stopped == "reply" else "the reply is delayed"
+            return "the reply is held back" if "reply" in (call.held, call.stopped) else "the reply is delayed"
         outcome = self._result(call, room)
         if self._layout.is_repeated(call):
             return outcome
-        if call.arrived_at and self._run.is_long_after(call.arrived_at[0], call.request):
+        if call.arrived_at and call.held == "request":
+            held = f"held back, arrives at {self._time(call.arrived_at[0]):.4f} s"
+            outcome = f"{held} → {outcome}" if call.reply else held
+        elif call.arrived_at and self._time(call.arrived_at[0]) > call.request.t + self._usual_delay(call):
             outcome += f", the request arrives at {self._time(call.arrived_at[0]):.4f} s"
         outcome += self._back(call)
         if len(call.arrived_at) > 1 and "copy" not in apart:
             outcome += f", arrives again at {self._time(call.arrived_at[-1]):.4f} s{self._second_reply(call)}"
         return outcome
 
+    def _usual_delay(self, call: Call) -> float:
+        """Return the longest delay that goes without saying. A value's line may stand before lines that overtake it."""
+        return SIMULTANEOUS_SECONDS if call in self._layout.of_values else LATE_THRESHOLD_SECONDS
+
     def _back(self, call: Call) -> str:
         """Say when the reply came, unless that was at once."""
         if call.returned_at is None or not call.arrived_at:
             return ""
         returned = self._time(call.returned_at)
+        if call.held == "reply":
+            return f", held back, arrives at {returned:.4f} s"
         is_held = call.reply is not None and returned > call.reply.t + SIMULTANEOUS_SECONDS
         is_slow = returned > self._time(call.arrived_at[0]) + LATE_THRESHOLD_SECONDS
         return f", back at {returned:.4f} s" if is_held or is_slow else ""
@@ -149,23 +173,41 @@ class Narrator:
         """Describe the reply of a call and whether it reached the caller, or say why there is no reply."""
         is_single = not self._layout.is_repeated(call)
         if call.reply is None:
+            later = self._run.after_the_failure("reply", call.request.id) if call.is_open else None
+            if later and call.arrived_at and is_single:
+                return self._later_reply(call, later, room)
             if call.failure and call.failure.data.reason == "timeout" and call.arrived_at and is_single:
                 return call.failure.text
             return _without_reply(call)
-        answer = f"refused: {call.reply.text}" if call.reply.text else self._brief(call, call.reply, room)
+        answer = self._answer(call, call.reply, room)
         if call.lost == "reply":
             return f"{answer}, but the reply is lost"
         if call.returned_at is not None:
             return answer
-        if call.stopped == "reply":
-            return f"{answer}, but the episode stops the reply"
+        if "reply" in (call.held, call.stopped):
+            return f"{answer}, but the reply is {_held(call)}"
         if call.failure and call.reply.t > max(call.failure.t, call.request.t + LATE_THRESHOLD_SECONDS) and is_single:
             took = f"{call.reply.t - call.request.t:.4g} s"
             waited = f"{call.failure.t - call.request.t:.4g} s"
             if took == waited:
                 return f"{answer} after {took}, just after {_caller(call)} gave up"
             return f"{answer} after {took}, but {_caller(call)} gave up after {waited}"
-        return answer if self._run.is_under_way(call) else f"{answer}, but {_caller(call)} does not get the reply"
+        if self._run.is_under_way(call):
+            return answer
+        if returned := self._run.after_the_failure("return", call.request.id):
+            return f"{answer}, back at {returned.t:.4f} s"
+        return f"{answer}, but {_caller(call)} does not get the reply"
+
+    def _later_reply(self, call: Call, reply: Event, room: int) -> str:
+        """Describe a reply that is sent after the story's end. "No reply" would blame a server that does answer."""
+        answer = self._answer(call, reply, room)
+        is_at_once = reply.t <= self._time(call.arrived_at[0]) + SIMULTANEOUS_SECONDS
+        return answer if is_at_once else f"{answer}, but only at {reply.t:.4f} s"
+
+    def _answer(self, call: Call, reply: Event, room: int) -> str:
+        if reply.text:
+            return f"refused: {reply.text}"
+        return status_text(reply) if call in self._layout.of_values else self._brief(call, reply, room)
 
     # --- the line at which a late message arrives --------------------------------------------------------------------
 
@@ -189,7 +231,7 @@ class Narrator:
     def _second_reply(self, call: Call) -> str:
         if not call.replies or call.replies[-1].body == call.replies[0].body or call.replies[-1].text:
             return ""
-        return f" → then {self._brief(call, call.replies[-1], MAX_REPLY_LENGTH)}"
+        return f" → then {self._answer(call, call.replies[-1], MAX_REPLY_LENGTH)}"
 
     def _brief(self, call: Call, message: Event, room: int) -> str:
         return message_text(self._run, call, message, room, self._layout.calls)
@@ -198,10 +240,10 @@ class Narrator:
 def _without_reply(call: Call) -> str:
     """Say what became of a request that got no reply."""
     reason = call.failure.data.reason if call.failure else ""
-    if call.stopped == "request" and not call.arrived_at:
-        return "stopped by the episode"
     if call.lost == "request":
-        return "lost"
+        return "dropped by the test" if call.held else "lost"
+    if "request" in (call.held, call.stopped) and not call.arrived_at:
+        return _held(call)
     if call.cut is not None and not call.arrived_at:
         began, ended = call.cut
         return f"no link since {began:.4f} s" if ended is None else f"no link from {began:.4f} s to {ended:.4f} s"
@@ -211,9 +253,12 @@ def _without_reply(call: Call) -> str:
         return "nobody listens there"
     if reason == "died":
         return "the server dies"
-    if call.arrived_at:
-        return "no reply"
-    return "held back" if call.is_held else "has not arrived"
+    return "no reply" if call.arrived_at else "has not arrived"
+
+
+def _held(call: Call) -> str:
+    """Describe a held message that has not arrived. If the test has told the caller so, it is as good as lost."""
+    return "stopped by the test" if call.failure and call.failure.data.reason == "closed" else "held back"
 
 
 def _caller(call: Call) -> str:

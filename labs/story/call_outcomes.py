@@ -44,8 +44,10 @@ class Call:
     """How often the caller and the called server were started before the request."""
     cut: Period | None
     """The cut of the link into which the request was sent, if any."""
-    is_held: bool
-    """Whether the link was holding requests back when this one was sent."""
+    held: Literal["request", "reply", ""] = ""
+    """The message that the test has held back, with a trap or with a link."""
+    is_copied: bool = False
+    """Whether the test has delivered a copy of the request."""
     arrived_at: list[int] = field(default_factory=list)
     """There are several arrivals if the network has copied the request."""
     replied_at: int | None = None
@@ -114,7 +116,7 @@ class Call:
         if self.reply:
             return repr(self.reply.body), self.reply.text, self.lost, self.returned_at is None, self.lives
         reason = self.failure.data.reason if self.failure else "timeout"  # a call that still waits is like these
-        return bool(self.arrived_at), self.cut, self.is_held, reason, self.lives
+        return bool(self.arrived_at), self.cut, self.held, reason, self.lives
 
     @cached_property
     def status(self) -> str:
@@ -157,13 +159,29 @@ def calls_of(events: Sequence[Event], spans: Iterable[StateSpan], groups: Server
                 dst_group=groups.group_or_server(event.dst),
                 lives=(starts[event.src], starts[event.dst]),
                 cut=periods.get("cut"),
-                is_held="requests held" in periods,
+                held="request" if "requests held" in periods and "cut" not in periods else "",
             )
-        elif event.subkind == "stop message" and event.data.call in calls:
-            calls[event.data.call].stopped = "reply" if event.data.is_reply else "request"
+        elif event.kind == "note" and event.data.call in calls:
+            _add_note(calls[event.data.call], event)
         elif event.id in calls and event.dst:
-            _add_event(calls[event.id], event, index)
+            call = calls[event.id]
+            _add_event(call, event, index)
+            if event.kind == "reply" and "replies held" in _in_force(
+                events, faults.get((call.src, call.dst), ()), index
+            ):
+                call.held = call.held or "reply"
     return calls
+
+
+def _add_note(call: Call, note: Event) -> None:
+    message: Literal["request", "reply"] = "reply" if note.data.is_reply else "request"
+    match note.subkind:
+        case "stop message":
+            call.stopped = message
+        case "hold message":
+            call.held = call.held or message
+        case "repeat message":
+            call.is_copied = True
 
 
 def _in_force(events: Sequence[Event], faults: Iterable[StateSpan], index: int) -> dict[str, Period]:

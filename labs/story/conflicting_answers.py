@@ -3,14 +3,24 @@
 The check names the operations that it has compared, such as a Put and the Get that misses it. For each of them the
 story has the clerk's try that was answered, and each earlier try that a server may have executed, too. The wrong answer
 itself is the last line of the story (`operation_lines`).
+
+If the check has compared two reads, the story also has the changes between them.
 """
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from itertools import pairwise
+from typing import Final
 
 from labs.story.call_lists import attempts, first_of, last_of, without_none
 from labs.story.call_outcomes import Call, request_ids
+from labs.story.lines import Line
+from labs.story.operation_lines import changes_line
+from labs.story.relevance import has_text
 from labs.story.trace_index import TraceIndex
 from labs.traces.events import HARNESS
+
+MAX_CHANGES: Final = 8
+"""The line about the changes between two reads names this many, and counts the rest. A storm may have hundreds."""
 
 
 def compared_calls(run: TraceIndex) -> list[Call]:
@@ -21,6 +31,51 @@ def compared_calls(run: TraceIndex) -> list[Call]:
         calls += tries
         calls += without_none(_request_of_the_test(run, began, tries))
     return calls + _tries_of_wrong_answer(run)
+
+
+def changes_between_answers(run: TraceIndex, shown: Collection[Call]) -> list[Line]:
+    """Return a line for the changes between each two compared reads, unless their calls are `shown` anyway.
+
+    The check knows only that the answers differ. A change in between may have altered what it should not.
+
+    Example:
+          the test → mck: Query(-1) → Config(num=2, groups={1, 2})
+        + the test asks for Leave(1)
+          mck answers the test's Query(2) with Config(num=2, groups={2})
+    """
+    compared = sorted(without_none(run.focus.asked, *run.focus.compared))
+    reads = [at for at in compared if not run.is_a_change(at)]
+    if not reads[1:]:
+        return []
+    lines = []
+    for earlier, later in pairwise(at for at in compared if reads[0] <= at <= reads[-1]):
+        between = range(earlier + 1, later)
+        changes = [at for at in between if at not in run.episode and _changes_the_subject(run, at)]
+        if untold := [at for at in changes if not _is_shown(run, at, shown)]:
+            lines.append(changes_line(run, untold, "the test asks for", MAX_CHANGES))
+    return lines
+
+
+def _is_shown(run: TraceIndex, began: int, shown: Collection[Call]) -> bool:
+    """Whether the test's request at index `began` is among these calls, or a clerk's try for it."""
+    event = run.events[began]
+    clerk = event.src if event.kind == "call" else event.dst
+    if any(call.sent_at == began for call in shown):
+        return True
+    return any(call.src == clerk for call in shown) and not set(run.tries(began)).isdisjoint(shown)
+
+
+def _changes_the_subject(run: TraceIndex, index: int) -> bool:
+    """Whether an event begins a change, and not one of another key, instance or cluster."""
+    event = run.events[index]
+    if not run.is_a_change(index):
+        return False
+    if event.kind == "call":
+        return bool(run.subject.key) and has_text(event.body, run.subject.key, whole=True)
+    if event.dst in run.groups.servers - run.servers:
+        return False
+    call = run.by_id[event.id]
+    return run.names_the_key(call) if run.subject.key else run.topic(call) != "other"
 
 
 def _request_of_the_test(run: TraceIndex, began: int, tries: Sequence[Call]) -> Call | None:

@@ -20,7 +20,7 @@ from typing import Final
 from labs.story.call_lists import first_of, last_of, without_none
 from labs.story.call_outcomes import SIMULTANEOUS_SECONDS, Call
 from labs.story.lines import Line, LineKind
-from labs.story.operation_lines import operation_text
+from labs.story.operation_lines import changes_line
 from labs.story.server_groups import format_links, format_names
 from labs.story.trace_index import TraceIndex
 from labs.traces.event_text import verb
@@ -107,12 +107,7 @@ def meanwhile_lines(run: TraceIndex) -> list[Line]:
     """
     have_own_line = run.focus.asked, *run.focus.compared
     steps = [at for at in run.episode if run.is_a_change(at) and at not in have_own_line]
-    if not steps:
-        return []
-    text = ", ".join(operation_text(run.events[at]) for at in steps[:MAX_STEPS])
-    if len(steps) > MAX_STEPS:
-        text += f" and {len(steps) - MAX_STEPS} more"
-    return [Line(run.events[steps[0]].t, f"meanwhile, the test asks for {text}", event=steps[0])]
+    return [changes_line(run, steps, "meanwhile, the test asks for", MAX_STEPS)] if steps else []
 
 
 def program_lines(run: TraceIndex) -> list[Line]:

@@ -3,13 +3,16 @@
 from collections.abc import Sequence
 from typing import Any, Final
 
-from labs.story.abbreviate_messages import MAX_TEXT_LENGTH, OMITTED, parts_of, shortened
+from labs.story.abbreviate_messages import MAX_TEXT_LENGTH, OMITTED, is_status, parts_of, shortened
 from labs.story.call_outcomes import Call
 from labs.story.relevance import configurations, disputed_values_in, wanted_texts
 from labs.story.trace_index import TraceIndex
 from labs.traces.event_text import NamedMessage, content, format_value
 from labs.traces.events import Event
 
+MAX_REQUEST_LENGTH: Final = 160
+MAX_REPLY_LENGTH: Final = 100
+"""A request and a reply are shortened to about this many characters. Different replies in one line share their room."""
 MAX_DATA_LENGTH: Final = 200
 """A message with a copy of the data gets more room, and so does the input of a wrong computation."""
 
@@ -19,28 +22,46 @@ def message_text(run: TraceIndex, call: Call, message: Event, room: int, shown: 
 
     Keep the values in dispute, and the differences from similar messages of the calls that are `shown` in the story.
     """
-    is_request = message.kind == "request"
-    max_length = MAX_DATA_LENGTH if run.topic(call) == "data" or run.subject.is_computation else room
+    if message.kind == "request":
+        similar = [other.request for other in shown if other.method == call.method]
+    else:
+        similar = [other.reply for other in shown if other.identity == call.identity and other.reply]
     value = _content(run, message)
+    unnamed = message.kind == "request" and not isinstance(value, NamedMessage)
+    form = f"{message.method}({{}})" if unnamed else "{}"
+    return part_text(run, call, message, value, room, [_content(run, each) for each in similar], form)
+
+
+def part_text(
+    run: TraceIndex, call: Call, message: Event, value: Any, room: int, others: Sequence[Any], form: str = "{}"
+) -> str:
+    """Like `message_text`, for any `value` in a message and the similar `others`. The text replaces `{}` in `form`."""
+    max_length = MAX_DATA_LENGTH if run.topic(call) == "data" or run.subject.is_computation else room
     disputed = disputed_values_in(message, run.subject)
     wanted = wanted_texts(run.subject, disputed)
     for number, _ in configurations(value):
         wanted += [f"(num={number}, shards", f"(Num={number}, Shards", f'"Num":{number},"Shards"']
-    if is_request:
-        similar = [other.request for other in shown if other.method == call.method]
-    else:
-        similar = [other.reply for other in shown if other.identity == call.identity and other.reply]
-    others = [_content(run, each) for each in similar]
-    text = shortened(value, max_length, wanted, others, known=message.src if is_request else None)
-    if is_request and not isinstance(value, NamedMessage):
-        text = f"{message.method}({text})"
+    known = message.src if message.kind == "request" else None
+    text = form.replace("{}", shortened(value, max_length, wanted, others, known))
     hidden = [each for each in disputed if _beginning(each) not in text]  # in encoded data, for example
     return f"{text} with {shortened(hidden[0], max_length)}" if len(hidden) == 1 else text
 
 
+def status_text(reply: Event) -> str:
+    """Return only the parts of a reply that say yes or no: the name of its class, and fields such as `ok=true`."""
+    value = named_content(reply)
+    records = [part for part in parts_of(value).values() if isinstance(part, NamedMessage)]
+    if len(records) == 1 and "reply" in parts_of(value):  # an envelope
+        value = records[0]
+    fields = {name: part for name, part in parts_of(value).items() if is_status(part) and part != {}}
+    if isinstance(value, NamedMessage):
+        return format_value(value._replace(fields=fields)) if fields else value.name
+    return shortened(fields or value, MAX_REPLY_LENGTH)
+
+
 def _content(run: TraceIndex, message: Event) -> Any:
     """Return the content of a message. If values are in dispute, leave out Paxos's table of Done values."""
-    value = _value(message)
+    value = named_content(message)
     if not run.subject.values or run.focus.is_hang or isinstance(value, list):
         return value
     parts = parts_of(value)
@@ -56,7 +77,7 @@ def _beginning(value: str) -> str:
     return unquoted[: MAX_TEXT_LENGTH // 2 - 1]
 
 
-def _value(message: Event) -> Any:
+def named_content(message: Event) -> Any:
     """Return the content of a message. If a request is only a list of parameters, name it after its method."""
     value = _with_go_types(content(message))
     if message.kind != "request" or not isinstance(value, list):

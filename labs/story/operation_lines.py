@@ -15,6 +15,19 @@ MAX_REPLY_LENGTH: Final = 200
 """The result of an operation, and a reply to the test, are shortened to about this many characters."""
 
 
+def changes_line(run: TraceIndex, changes: Sequence[int], beginning: str, named: int) -> Line:
+    """Return one line for the operations, or the requests of the test, at these indexes. `named` are written out."""
+    text = ", ".join(_change_text(run, run.events[at]) for at in changes[:named])
+    if len(changes) > named:
+        text += f" and {len(changes) - named} more"
+    return Line(run.events[changes[0]].t, f"{beginning} {text}", event=changes[0])
+
+
+def _change_text(run: TraceIndex, asked: Event) -> str:
+    """Write a change. If the test has sent it straight to a server, as with Start, name that server."""
+    return f"{operation_text(asked)} at {asked.dst}" if asked.dst in run.servers else operation_text(asked)
+
+
 def compared_operations(run: TraceIndex) -> list[Line]:
     """Return a line for each compared operation whose messages may be missing from the trace."""
     lines = []
@@ -30,7 +43,8 @@ def compared_operations(run: TraceIndex) -> list[Line]:
 def _how_it_ended(run: TraceIndex, began: int) -> str:
     ended = run.answered_at.get(run.events[began].id)
     if not ended:
-        return "not answered"
+        later = run.after_the_failure("answer", run.events[began].id)
+        return f"answered only at {later.t:.4f} s" if later else "not answered"
     answer = run.events[ended]
     if answer.body is None:
         return f"answered at {answer.t:.4f} s"

@@ -52,7 +52,7 @@ def with_repeats(
             + the test → vs-1: GetView() → View(0, "", "")
               vs-1 answers the test's GetView() with View(1, "", "")
         """
-        if call in exact:
+        if call in exact or call.is_copied or (call.held and _has_arrived(call)):
             return True
         if call.identity in ongoing_requests:  # in a hang, the count is the evidence
             return False
@@ -63,6 +63,11 @@ def with_repeats(
         series = [call] if stands_alone(call) else _series_of(run, call, stands_alone)
         by_first_call[series[0]] = series
     return list(by_first_call.values())
+
+
+def _has_arrived(call: Call) -> bool:
+    """Whether the held request or reply has arrived. A series would not show when."""
+    return bool(call.arrived_at if call.held == "request" else call.returned_at)
 
 
 def _series_of(run: TraceIndex, call: Call, stands_alone: Callable[[Call], bool]) -> CallSeries:

@@ -8,7 +8,7 @@ The rules of a story use a few words for calls, which this module defines:
 * A call is *late* if the network has delayed or copied it.
 * A call is *under way* if it was made just before the failure and has not ended. It says nothing yet.
 
-Events after the failure, and calls to the servers of another cluster in the same test, are never part of a story.
+Calls after the failure, and calls to the servers of another cluster in the same test, are never part of a story.
 """
 
 from collections.abc import Hashable, Sequence
@@ -20,14 +20,14 @@ from msgspec.structs import replace
 from common.protocol import DoneUpTo, Min
 from labs.story.abbreviate_messages import parts_of
 from labs.story.agreement_methods import agreement_methods
-from labs.story.call_lists import group_calls, last_of
+from labs.story.call_lists import first_of, group_calls, last_of
 from labs.story.call_outcomes import LATE_THRESHOLD_SECONDS, Call, calls_of
 from labs.story.disputed_values import written_by
 from labs.story.failure_focus import Focus
 from labs.story.relevance import Topic, disputed_values_in, has_text, topic_of
 from labs.story.server_groups import ServerGroups, stem
 from labs.traces.event_text import content, is_lower_layer
-from labs.traces.events import Event, Header, Subject, has_gap
+from labs.traces.events import Event, Header, Kind, Subject, has_gap
 from labs.traces.fault_states import spans
 from labs.traces.message_bodies import is_truncated
 
@@ -43,6 +43,7 @@ class TraceIndex:
         self.focus = focus
         self.subject = _subject_of_messages(trace, focus)
         self.events = trace[: focus.end + 1]
+        self._later_events = trace[focus.end + 1 :]
         self.groups = ServerGroups(trace)
         self.has_all_messages = header.complete and not has_gap(self.events)
         self.named = frozenset({*self.subject.servers, self.subject.asked} - {""})
@@ -68,6 +69,10 @@ class TraceIndex:
     def died_at(self) -> dict[str, int]:
         """The index of the last death of each server or clerk."""
         return {event.src: at for at, event in enumerate(self.events) if event.info.state == "dead"}
+
+    def after_the_failure(self, kind: Kind, number: int) -> Event | None:
+        """Return the first later event of this kind for a call or an operation. It ends what the story has begun."""
+        return first_of(event for event in self._later_events if event.kind == kind and event.id == number)
 
     # --- operations of clerks ----------------------------------------------------------------------------------------
 
@@ -243,10 +248,13 @@ def _subject_of_messages(trace: Sequence[Event], focus: Focus) -> Subject:
         + px-1 → px-0: Decide(Seq=8, Done=6) → Done()
           px-0 answers the test's Min() with Number(7), which is wrong for instance 1
     """
+    return replace(focus.subject, instance=None) if is_about_done_values(trace, focus) else focus.subject
+
+
+def is_about_done_values(trace: Sequence[Event], focus: Focus) -> bool:
+    """Whether the failed check has looked at Min or Done."""
     methods = {focus.subject.request, *(trace[at].method for at in focus.compared)}
-    if methods & {Min.__name__, DoneUpTo.__name__}:
-        return replace(focus.subject, instance=None)
-    return focus.subject
+    return bool(methods & {Min.__name__, DoneUpTo.__name__})
 
 
 def _may_name(request: Event, key: str) -> bool:

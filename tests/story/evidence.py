@@ -11,6 +11,8 @@ from labs.traces.field_names import named_run
 
 QUOTED = r'"(?:[^"\\]|\\.)*"'
 TIME = r"(\d+\.\d{4}) s"
+FOR_A_VALUE = re.compile(r": [\w.]+( for instance \d+)?: ")
+"""Matches the line of the messages that carry one value."""
 
 
 def names_in(text):
@@ -31,12 +33,14 @@ def check_lines(story, events):
     tried = [fault for fault in events[-1].body.get("faults", ()) if fault.get("is_needed")]
     if not story.lines:
         return
-    events = named_run(events)[: story.lines[-1].event + 1]
+    whole_run = named_run(events)
+    events = whole_run[: story.lines[-1].event + 1]
     assert [line.event for line in story.lines] == sorted(line.event for line in story.lines)
     calls = {}
     for event in events:
         if event.dst and event.method:
             calls.setdefault(event.id, []).append(event)
+    later = whole_run[len(events) :]
     for line in story.lines:
         assert {*line.needed} <= {fault["text"] for fault in tried}, line
         if line.text in line.needed:
@@ -44,11 +48,57 @@ def check_lines(story, events):
         event = events[line.event]
         assert line.time == event.t, line
         if line.kind == "message":
-            _message(line, event, events, calls)
+            _message(line, event, events, calls, [each for each in later if each.dst and each.id in line.calls])
             _counts(line, event, calls)
+        elif line.kind == "held messages":
+            _held_messages(line, events, calls)
+        elif late_answer := re.search(f"answered only at {TIME}$", line.text):
+            assert late_answer[1] in times_of([each for each in later if each.id == event.id], "answer"), line
         else:
             {"fault": _fault, "death": _fault, "failure": _failure}.get(line.kind, _other)(line, event, events)
     _check_order(story, events)
+    _check_held(story, events, calls)
+
+
+def held_back(events):
+    """Return the kind of event with which each held message arrives, by the id of its call."""
+    held = {}
+    for event in events:
+        if event.subkind == "hold message":
+            held.setdefault(event.data.call, "return" if event.data.is_reply else "arrive")
+    return held
+
+
+def _check_held(story, events, calls):
+    """Each message that a trap has held between the story's servers is in a line, and so is its arrival."""
+    names = {name for line in story.lines for name in (line.src, *line.dst)}
+    for number, kind in held_back(events).items():
+        if number not in calls or calls[number][0].dst not in names:  # it may belong to another cluster
+            continue
+        lines = [line for line in story.lines if number in line.calls or _is_among_repeats(line, calls[number][0])]
+        assert lines, calls[number][0]
+        if arrivals := times_of(calls[number], kind):
+            shown_times = {time for line in lines for time in re.findall(f"arrives at {TIME}", line.text)}
+            assert arrivals & shown_times or any(line.fate == "late" for line in lines), lines
+
+
+def _is_among_repeats(line, request):
+    return " times until " in line.text and min(line.calls) < request.id < max(line.calls) and line.src == request.src
+
+
+def _held_messages(line, events, calls):
+    """Count the messages of the line again."""
+    own = [calls[number] for number in line.calls]
+    assert events[line.event] in [each for call in own for each in call], line
+    words = re.sub(QUOTED, '""', line.text)
+    for method, count in re.findall(r"(\w+) \((\d+) times\)(?:,| until| →| from)", words.replace(" reply", "_reply")):
+        assert int(count) <= sum(method.removesuffix("_reply") in repr(call[0]) for call in own), line
+    if arrived := re.match(r"(\d+) (?:of \d+ )?held messages", words):
+        assert int(arrived[1]) == len(own), line
+    if line.fate == "late":
+        assert all(times_of(call, "arrive") for call in own), line
+    for until in re.findall(f"until {TIME}", words):
+        assert any(until in times_of(call, "request", "reply", "arrive", "return") for call in own), line
 
 
 def _check_order(story, events):
@@ -61,25 +111,36 @@ def _check_order(story, events):
         for call in {*line.calls} & arrived.keys() - late:
             (began, request), (ended, arrival) = sent[call], arrived[call]
             is_passed = any(began < index < ended and events[index].id not in line.calls for index in told)
-            assert arrival.t <= request.t + 0.003 or not is_passed, line
+            has_its_time = FOR_A_VALUE.search(line.text) and f"arrives at {arrival.t:.4f} s" in line.text
+            assert arrival.t <= request.t + 0.003 or not is_passed or has_its_time, line
 
 
-def _message(line, event, events, calls):
-    own = [each for call in line.calls for each in calls[call]]
+def _message(line, event, events, calls, later):
+    own = [each for call in line.calls for each in calls[call]] + later
     kinds = {each.kind for each in own}
     assert event in own, line
     callers, callees = {each.src for each in own}, {each.dst for each in own}
     ends = ({*line.dst}, {line.src}) if event.kind == "return" else ({line.src}, {*line.dst})
-    assert ends == (callers, callees), line
+    if FOR_A_VALUE.search(line.text):
+        assert {line.src, *line.dst} == callers | callees, line
+    else:
+        assert ends == (callers, callees), line
     words = re.sub(QUOTED, '""', line.text)
-    claims = {r"[→:] lost": "lose request", "reply is lost": "lose reply", "gives up|gave up": "fail"}
+    claims = {r"[→:] (lost|dropped)": "lose request", "reply is lost": "lose reply", "gives up|gave up": "fail"}
     for claim, kind in claims.items():
         assert not re.search(claim, words) or kind in kinds, line
-    stopped = [each.data for each in events if each.subkind == "stop message" and each.data.call in line.calls]
-    assert "episode" not in words or stopped[0].is_reply == bool(re.search(r"episode \w+ the reply", words)), line
+    if "held back" in words:
+        notes = [each for each in events if each.data.call in line.calls or each.info.state.endswith(" held")]
+        assert (
+            any(each.data.is_reply or each.subkind == "hold replies" for each in notes) or "reply is held" not in words
+        )
+        assert notes, line
+    if re.search(r"[→:] no reply(;|$)", words) and len(line.calls) == 1:
+        assert "reply" not in kinds or "fail" in kinds, line
     of_links = [each for each in events if each.src in callers and each.dst in callees]
     moments = {
-        "arrives (?:again )?at": times_of(own, "arrive"),
+        "arrives (?:again )?at": times_of(own, "arrive", "return" if "held back" in words else "arrive"),
+        "but only at": times_of(own, "reply"),
         "back at": times_of(own, "return"),
         "of": times_of(own, "request"),
         "no link (?:since|from)": times_of(of_links, "cut"),
@@ -110,7 +171,7 @@ def _counts(line, event, calls):
         named = [call[0] for call in sent if similar[2] in f"{event.method} {format_value(content(call[0]))}"]
         assert len([each for each in named if round(each.t, 4) >= float(similar[3])]) == int(similar[1]), line
     claim = re.search(rf", (at least )?(\d+)(?: to (\d+))? times until {TIME}", line.text)
-    if not claim:
+    if not claim or re.search(r"; (then|at [\d.]+ s,) ", line.text):  # the later steps of a value have other requests
         return
     counts, ends = [], []
     for dst in line.dst:

@@ -46,6 +46,7 @@ class Run:
         """End the run with this failure, and return its story."""
         verdict = Event(t, "verdict", text=message, body={"status": "failed", **verdict_fields})
         events = [*sorted(self.events, key=lambda event: event.t), verdict]
+        self.trace = events
         story = build_story.story_of(header, events)
         check_lines(story, events)
         self.heading = story.heading

@@ -91,6 +91,52 @@ def test_a_restart_comes_before_its_ping_even_if_a_clerk_restarts_just_afterward
 # --- answers and values ----------------------------------------------------------------------------------------------
 
 
+@pytest.mark.parametrize("is_computation", [False, True])
+def test_the_changes_between_two_answers_that_differ_are_shown(is_computation):
+    run = Run("sm-0")
+    run.message(1.0, HARNESS, "sm-0", "Join", [7, []])
+    run.message(2.0, HARNESS, "sm-0", "Query", [1], reply=["first"])
+    for gid in range(5):
+        run.message(3.0 + gid, HARNESS, "sm-0", "Leave", [gid])
+        run.message(3.5 + gid, HARNESS, "sm-0", "Query", [-1], reply=["newest"])
+    run.message(9.0, HARNESS, "sm-0", "Query", [1], reply=["second"])
+    subject = {"requests": [run.number, 2], "is_computation": is_computation}
+    story = run.told("it failed", 10.0, subject=subject, symptom="wrong")
+    assert "3.0000  the test asks for Leave(gid=0) at sm-0, Leave(gid=1) at sm-0" in story
+    assert re.findall(r"Leave\(gid=(\d)\)", story) == list("01234")
+
+
+def test_only_the_writes_of_the_key_are_shown_between_two_gets():
+    run = Run("pb-1")
+    run.operation(1, 1.0, "ck-1", "get", "a", None, "x")
+    run.operation(2, 2.0, "ck-1", "put", "b", "unrelated", None)
+    run.operation(3, 3.0, "ck-1", "put", "a", "z", None)
+    run.operation(4, 3.5, "ck-1", "put", "a", "last", None)
+    run.operation(5, 4.0, "ck-1", "get", "a", None, "y")
+    story = run.told("it failed", 5.0, subject={"operations": [5, 1]}, symptom="wrong")
+    assert 'the test asks for Put("a", "z")\n' in story
+
+
+@pytest.mark.parametrize(("seconds", "ending"), [(0.0, ""), (0.5, ", but only at 1.5012 s")])
+def test_a_reply_that_is_sent_after_the_wrong_answer_is_not_said_to_be_missing(seconds, ending):
+    run = Run("px-0", "px-1")
+    run.message(1.0, HARNESS, "px-0", "Max", [], arrives=1.0001, reply={"Seq": 1})
+    run.message(1.0, HARNESS, "px-1", "Max", [], arrives=1.0001, reply={"Seq": 2})
+    run.events[-2].t = 1.0012 + seconds
+    run.events[-1].t = 1.0013 + seconds
+    story = run.told("it failed", 2.0, subject={"requests": [1, 2]}, symptom="wrong")
+    assert f'the test → px-1: Max() → {{"Seq":2}}{ending}\n' in story
+
+
+def test_a_write_that_is_answered_after_the_wrong_answer_is_not_said_to_be_unanswered():
+    run = Run("pb-1")
+    run.operation(1, 1.0, "ck-1", "put", "a", "new", None)
+    run.events[-1].t = 2.5
+    run.operation(2, 2.0, "ck-2", "get", "a", None, "ne")
+    story = run.told("it failed", 3.0, subject={"operations": [2, 1]}, symptom="wrong")
+    assert 'Put("a", "new"), answered only at 2.5000 s' in story
+
+
 def test_a_lost_put_of_the_empty_string_is_followed_and_other_keys_are_not(snapshot):
     run = Run("pb-1", "pb-2")
     for number, (key, value) in enumerate([("a", "old"), ("a", ""), ("", "old"), ("long", "")], 1):

@@ -69,7 +69,7 @@ def test_a_change_without_ids_is_not_taken_for_each_entry_that_has_its_number():
         for peer in ("sm-1", "sm-2"):
             run.message(1.2 + seq / 10, "sm-0", peer, "Accept", [{"Seq": seq, "Ballot": 1}])
     run.message(3.0, HARNESS, "sm-0", "Read", [], reply=[2])
-    assert "Accept(Seq=1" not in run.told("it failed", 4.0, subject={"requests": [7, 1]}, symptom="wrong")
+    assert "Accept for instance 1" not in run.told("it failed", 4.0, subject={"requests": [7, 1]}, symptom="wrong")
 
 
 @pytest.mark.parametrize(("proposed_at", "is_shown"), [(1.2, False), (2.0, True)])
@@ -82,7 +82,7 @@ def test_the_only_log_entry_of_a_change_is_shown_if_it_came_after_the_answer(pro
         run.message(2.5, "sm-0", peer, "Accept", [{"Seq": 2, "V": "another"}])
     run.message(3.0, HARNESS, "sm-0", "Read", [], reply=[2])
     told = run.told("it failed", 4.0, subject={"requests": [run.number, 1]}, symptom="wrong")
-    assert ("Accept(Seq=1" in told) == is_shown
+    assert ("Accept for instance 1" in told) == is_shown
 
 
 # --- checks that state less than ours --------------------------------------------------------------------------------
