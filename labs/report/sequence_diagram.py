@@ -191,8 +191,12 @@ def _fates(line: Line, lines: Iterable[Line], journeys: Sequence[Event]) -> dict
         return fates
     late_lines = [other for other in lines if other.fate == "late" and other.src == line.src]
     late_calls = {call for other in late_lines for call in other.calls}
+    own = [event for event in journeys if event.id in line.calls]
+    first_request = {(event.src, event.method) for event in own if event.id == line.calls[0]}
+    if first_request:  # the line of a value goes on with other requests, which have no arrow
+        own = [event for event in own if (event.src, event.method) in first_request]
     for name in line.dst:
-        journey = [event for event in journeys if event.id in line.calls and event.dst == name]
+        journey = [event for event in own if event.dst == name]
         arrivals = [event.id for event in journey if event.kind == "arrive"]
         if journey and all(event.kind in ("lose request", "fail") for event in journey):
             fates[name] = "lost"

@@ -44,9 +44,12 @@ class CallLayout:
         """The first call of each series."""
         self.values = calls_by_value(run, self.calls, ongoing)
         """The calls of each line about a value of a log."""
-        self.of_values = {call for value in self.values for call in value.calls}
+        self.of_values = {call: value.entry.value for value in self.values for call in value.calls}
         self.broadcasts = self.broadcasts_of([call for call in self.calls if call not in self.of_values])
         """The calls of each other line at which requests are sent."""
+        steps_of_values = [calls for value in self.values for calls in self.broadcasts_of(value.calls)]
+        self.first_of_broadcast = {call: calls[0] for calls in self.broadcasts + steps_of_values for call in calls}
+        """For each call, the one whose time of sending the story shows."""
         self.told_apart = self._overtaken_deliveries()
         """The arrivals that get a line of their own, in order."""
 
@@ -86,7 +89,9 @@ class CallLayout:
             return False
         if self._run.is_long_after(call.sent_at, first.request):
             return False
-        if self._slow_deliveries(call):  # the line of its arrival would name another time of sending
+        # In real processes, the calls of one broadcast have different times.
+        is_of_held_broadcast = call.held and call.request.t <= first.request.t + SIMULTANEOUS_SECONDS
+        if self._slow_deliveries(call) and not is_of_held_broadcast:  # the time of its sending matters
             return False
         return not any(first.sent_at < at < call.sent_at for at in self._other_lines_at)
 
@@ -98,9 +103,7 @@ class CallLayout:
               a → b: Elect(2) → Done()
             + b's reply to the first Elect arrives at a: Done()
         """
-        lines_at = self._other_lines_at + [calls[0].sent_at for calls in self.broadcasts]
-        for value in self.values:
-            lines_at += [calls[0].sent_at for calls in self.broadcasts_of(value.calls)]
+        lines_at = self._other_lines_at + [first.sent_at for first in self.first_of_broadcast.values()]
         slow = []
         for call in self.calls:
             slow += self._slow_deliveries(call)

@@ -9,8 +9,16 @@ from labs.story.call_layout import CallLayout, Delivery
 from labs.story.call_lists import group_calls
 from labs.story.call_outcomes import LATE_THRESHOLD_SECONDS, SIMULTANEOUS_SECONDS, Call
 from labs.story.lines import DeliveryStatus, Line
+from labs.story.log_requests import contains
 from labs.story.log_values import ValueCalls
-from labs.story.message_text import MAX_REPLY_LENGTH, MAX_REQUEST_LENGTH, message_text, part_text, status_text
+from labs.story.message_text import (
+    MAX_REPLY_LENGTH,
+    MAX_REQUEST_LENGTH,
+    message_text,
+    named_content,
+    part_text,
+    status_text,
+)
 from labs.story.repeated_calls import CallSeries, round_of
 from labs.story.server_groups import format_names
 from labs.story.trace_index import TraceIndex
@@ -84,7 +92,7 @@ class Narrator:
         return Line(first.request.t, text, ids, "message", first.sent_at, first.src, callees, label, self._fate(calls))
 
     def _value_line(self, value: ValueCalls) -> Line:
-        """Return one line for the calls that carry a value. Only the first request is written with that value."""
+        """Return one line for the calls that carry a value. Only the first request has the value and the arrow."""
         first = value.calls[0]
         others = [each.entry.value for each in self._layout.values]
         text = part_text(self._run, first, first.request, value.entry.value, MAX_REQUEST_LENGTH, others)
@@ -94,10 +102,8 @@ class Narrator:
         for calls in later:
             step = self._sending(calls, calls[0].method)
             when = f"at {step.time:.4f} s," if step.time > line.time + SIMULTANEOUS_SECONDS else "then"
-            reached = dict.fromkeys(name for name in (*line.dst, step.src, *step.dst) if name != line.src)
-            text = f"{line.text}; {when} {step.text}"
-            fate = line.fate if line.fate == step.fate else ""
-            line = line._replace(text=text, calls=line.calls + step.calls, dst=tuple(reached), label="", fate=fate)
+            more = f"; {when} {step.text}"
+            line = line._replace(text=line.text + more, label=line.label + more, calls=line.calls + step.calls)
         return line
 
     def _how_often(self, calls: Sequence[Call]) -> str:
@@ -207,14 +213,17 @@ class Narrator:
     def _answer(self, call: Call, reply: Event, room: int) -> str:
         if reply.text:
             return f"refused: {reply.text}"
-        return status_text(reply) if call in self._layout.of_values else self._brief(call, reply, room)
+        if call not in self._layout.of_values:
+            return self._brief(call, reply, room)
+        has_value = contains(named_content(reply), self._layout.of_values[call])
+        return f"{status_text(reply)} with this value" if has_value else status_text(reply)
 
     # --- the line at which a late message arrives --------------------------------------------------------------------
 
     def _arriving(self, deliveries: Sequence[Delivery]) -> Line:
         index, what, call = deliveries[0]
         calls = [each.call for each in deliveries]
-        name = f"{call.method} of {call.request.t:.4f} s"
+        name = f"{call.method} of {self._layout.first_of_broadcast[call].request.t:.4f} s"
         line = Line(self._time(index), "", _ids(calls), "message", index, fate="late")
         if what == "reply":
             text = f"{call.dst}'s reply to the {name} arrives at {_caller(call)}: {self._result(call)}"

@@ -140,7 +140,7 @@ def _line(run: TraceIndex, held: Sequence[_Held], at: int, text: str, label: str
     """Return a line with an arrow. If the messages have several senders, it only marks the servers."""
     ids = tuple(each.call.request.id for each in held)
     senders, receivers = {each.src for each in held}, {each.dst for each in held}
-    line = Line(run.events[at].t, text, ids, "held messages", at, dst=tuple(sorted(senders | receivers)), fate=fate)
+    line = Line(run.events[at].t, text, ids, "summary", at, dst=tuple(sorted(senders | receivers)), fate=fate)
     if len(senders) > 1:
         return line
     return line._replace(src=held[0].src, dst=tuple(sorted(receivers)), label=label)

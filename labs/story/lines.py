@@ -11,11 +11,11 @@ from labs.traces.state_table import truncate_line
 MAX_LINE_LENGTH: Final = 450
 """The terminal cuts the text of a line at this length."""
 
-LineKind = Literal["message", "held messages", "operation", "fault", "death", "note", "failure"]
+LineKind = Literal["message", "summary", "operation", "fault", "death", "note", "failure"]
 """The kinds of line.
 
-The diagram draws a `message` as an arrow, and `held messages` if they have one sender. An `operation` or the `failure`
-gets an arrow only if the trace shows who answered.
+The diagram draws a `message` as an arrow, and a `summary` of held messages if they have one sender. An `operation` or
+the `failure` gets an arrow only if the trace shows who answered.
 """
 DeliveryStatus = Literal["", "lost", "held", "late", "reply lost"]
 """What became of a message. A delayed message can have two lines: `held` where it is sent, `late` where it arrives."""

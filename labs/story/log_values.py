@@ -17,6 +17,7 @@ from labs.story.contested_instances import contested_instances
 from labs.story.log_requests import LogValue, contains, entries_in
 from labs.story.message_text import named_content
 from labs.story.relevance import disputed_values_in, has_configuration
+from labs.story.repeated_calls import round_of
 from labs.story.trace_index import TraceIndex, is_about_done_values
 from labs.traces.event_text import is_lower_layer
 from labs.traces.events import HARNESS
@@ -85,7 +86,7 @@ def _carries(run: TraceIndex, call: Call, entries: Sequence[LogValue], earlier: 
     if call.src not in group or _has_more_evidence(run, call, earlier.calls[0]):
         return False
     if not entries:  # a replica that has missed the value asks for it
-        return call.reply is not None and contains(named_content(call.reply), value)
+        return any(each.reply and contains(named_content(each.reply), value) for each in round_of(run, call))
     if is_truncated(call.request.body):  # different values may look the same
         return call.identity == earlier.calls[0].identity
     in_instance = [each for each in entries if instance is None or each.instance in (instance, None)]

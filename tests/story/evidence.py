@@ -50,7 +50,7 @@ def check_lines(story, events):
         if line.kind == "message":
             _message(line, event, events, calls, [each for each in later if each.dst and each.id in line.calls])
             _counts(line, event, calls)
-        elif line.kind == "held messages":
+        elif line.kind == "summary":
             _held_messages(line, events, calls)
         elif late_answer := re.search(f"answered only at {TIME}$", line.text):
             assert late_answer[1] in times_of([each for each in later if each.id == event.id], "answer"), line
@@ -122,7 +122,7 @@ def _message(line, event, events, calls, later):
     callers, callees = {each.src for each in own}, {each.dst for each in own}
     ends = ({*line.dst}, {line.src}) if event.kind == "return" else ({line.src}, {*line.dst})
     if FOR_A_VALUE.search(line.text):
-        assert {line.src, *line.dst} == callers | callees, line
+        assert {line.src, *line.dst} <= callers | callees, line
     else:
         assert ends == (callers, callees), line
     words = re.sub(QUOTED, '""', line.text)
@@ -142,7 +142,7 @@ def _message(line, event, events, calls, later):
         "arrives (?:again )?at": times_of(own, "arrive", "return" if "held back" in words else "arrive"),
         "but only at": times_of(own, "reply"),
         "back at": times_of(own, "return"),
-        "of": times_of(own, "request"),
+        "of": times_of(own, "request") | _times_of_broadcast(own[0], events),
         "no link (?:since|from)": times_of(of_links, "cut"),
         "s to": times_of(of_links, "join"),
     }
@@ -155,6 +155,12 @@ def _message(line, event, events, calls, later):
     bodies = " ".join(f"{format_value(content(each))} {each.text}" for each in own)
     for text in re.findall(QUOTED, line.text.partition(" with ")[0]):
         assert "…" in text or "\\" in text or " ".join(text.split()) in " ".join(bodies.split()), (text, line)
+
+
+def _times_of_broadcast(request, events):
+    """In real processes, a line has the time of the first of some equal requests."""
+    just_before = [each for each in events if request.t - 0.003 <= each.t <= request.t]
+    return times_of([each for each in just_before if (each.src, each.body) == (request.src, request.body)], "request")
 
 
 def _result(call):

@@ -40,6 +40,16 @@ def test_a_request_that_is_released_at_once_still_shows_the_order_of_the_arrival
     ) in run.told(STALE, 3.1)
 
 
+def test_a_held_broadcast_of_real_processes_shares_a_line():
+    run = lost_write(None)
+    for t, peer, arrives in ((1.5, "pb-2", 2.5), (1.501, "pb-3", 2.7)):
+        run.message(t, "pb-1", peer, "Forward", [{"Key": "other"}], arrives)
+        run.events.append(Event(t, "note", subkind="hold message", data=EventData(call=run.number)))
+    story = run.told(STALE, 3.1)
+    assert '1.5000  pb-1 → pb-2,3: Forward(Key="other") → held back\n' in story
+    assert "2.7000  pb-1's Forward of 1.5000 s arrives at pb-3" in story
+
+
 @pytest.mark.parametrize(
     "holding",
     [
@@ -81,7 +91,7 @@ def test_many_held_messages_share_two_lines():
         "2.5000  49 of 50 held messages from pb-1 arrive at pb-2\n"
     ) in run.told(STALE, 3.1)
     rows = diagram_of(story_of(HEADER, run.trace).lines, run.trace).rows
-    assert [row.arrow.tips[0].fate for row in rows if row.line.kind == "held messages"] == ["held", "late"]
+    assert [row.arrow.tips[0].fate for row in rows if row.line.kind == "summary"] == ["held", "late"]
 
 
 def test_many_copies_share_a_line():

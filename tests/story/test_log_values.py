@@ -4,7 +4,7 @@ import pytest
 
 from labs.report.sequence_diagram import diagram_of
 from labs.story.build_story import story_of
-from labs.traces.events import HARNESS
+from labs.traces.events import HARNESS, Event
 from tests.story.runs import HEADER, STALE, Run
 
 PUT = {"kv.Op": {"Key": "a", "Value": "new"}}
@@ -43,12 +43,23 @@ def test_the_messages_with_one_value_share_a_line_without_ballots(offer, tell):
     assert LINE in missed_decision(offer, tell).told(STALE, 3.1)
 
 
-def test_the_diagram_has_one_row_for_the_value():
+def test_a_question_whose_reply_has_the_value_is_in_its_line():
     run = missed_decision()
+    run.message(2.0, "kv-2", "kv-0", "Ask", [{"Seq": 4}], -1)
+    run.message(2.0, "kv-2", "kv-1", "Ask", [{"Seq": 4}], reply={"OK": True, "V": PUT})
+    assert 'at 2.0000 s, kv-2: Ask → kv-1: {"OK":true} with this value; kv-0: lost\n' in run.told(STALE, 3.1)
+
+
+def test_the_diagram_has_one_row_for_the_value_whose_arrow_is_the_first_request():
+    run = missed_decision()
+    run.events = [each for each in run.events if each.id != 2 or each.kind in ("request", "call", "answer")]
+    run.events.append(Event(1.002, "lose request", "kv-0", "kv-2", 2, "Offer"))
+    run.message(2.0, "kv-0", "kv-2", "Tell", [{"Seq": 4, "V": PUT}])
     run.told(STALE, 3.1)
     (row,) = [row for row in diagram_of(story_of(HEADER, run.trace).lines, run.trace).rows if row.line.src == "kv-0"]
-    assert f"{row.text}\n" == LINE
-    assert len(row.arrow.tips) == 2
+    assert row.text.startswith("Offer for instance 4: Op(")
+    assert row.text.endswith("kv-0 → kv-2: Tell → Done")
+    assert [tip.fate for tip in row.arrow.tips] == ["", "lost"]
 
 
 def test_a_value_that_is_in_the_log_twice_has_two_lines():
