@@ -100,3 +100,39 @@ def test_many_copies_share_a_line():
         trapped(run, 1.5 + number / 10, "other", arrives=None, subkind="repeat message")
         run.events.append(Event(2.5, "arrive", "pb-1", "pb-2", run.number, "Forward"))
     assert '2.5000  copies of Forward(Key="other") (3 times) from pb-1 arrive at pb-2' in run.told(STALE, 3.1)
+
+
+def test_a_broadcast_counts_as_one_held_message():
+    run = lost_write(None)
+    for peer in ("pb-2", "pb-3", "pb-4"):
+        run.message(1.5, "pb-1", peer, "Forward", [{"Key": "other"}], 2.5)
+        run.events.append(Event(1.5, "note", subkind="hold message", data=EventData(call=run.number)))
+    assert 'pb-1 → pb-2,3,4: Forward(Key="other") → held back\n' in run.told(STALE, 3.1)
+
+
+def test_held_replies_of_several_servers_are_counted_in_a_line_without_an_arrow():
+    run = lost_write(None)
+    for peer in ("pb-2", "pb-3", "pb-4"):
+        run.message(1.5, "pb-1", peer, "Forward", [{"Key": peer}])
+        run.events[-1].t = 2.5
+        run.events.append(Event(1.501, "note", subkind="hold message", data=EventData(call=run.number, is_reply=True)))
+    story = run.told(STALE, 3.1)
+    assert "1.5010  pb-2,3,4 → pb-1: Forward reply (3 times) → held back\n" in story
+    assert "2.5000  3 held messages from pb-2,3,4 arrive at pb-1\n" in story
+    assert not any(line.src for line in story_of(HEADER, run.trace).lines if line.kind == "summary")
+
+
+def test_a_held_request_does_not_vanish_among_its_repeats():
+    run = lost_write(None)
+    for t in (1.1, 1.2):
+        run.message(t, "pb-1", "pb-2", "Forward", ["a", "new"])
+        run.events.append(Event(t, "note", subkind="hold message", data=EventData(call=run.number)))
+    assert run.told(STALE, 3.1).count("held back, arrives at") == 2
+
+
+def test_a_held_request_whose_caller_was_told_to_give_up_is_stopped():
+    run = lost_write(None)
+    trapped(run, 1.5, "other", arrives=None)
+    without(run, "arrive", "reply", "return")
+    run.events.append(Event(1.501, "fail", "pb-1", "pb-2", run.number, "Forward", data=EventData(reason="closed")))
+    assert '"other") → stopped by the test\n' in run.told(STALE, 3.1)

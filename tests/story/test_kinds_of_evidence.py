@@ -128,6 +128,13 @@ def test_a_reply_that_is_sent_after_the_wrong_answer_is_not_said_to_be_missing(s
     assert f'the test → px-1: Max() → {{"Seq":2}}{ending}\n' in story
 
 
+def test_a_reply_that_arrives_after_the_wrong_answer_is_not_said_to_be_lost():
+    run = lost_write(1.004)
+    (returned,) = [event for event in run.events if (event.kind, event.method) == ("return", "Forward")]
+    returned.t = 3.05
+    assert 'Forward("a", "new") → Done(), back at 3.0500 s' in run.told(STALE, 3.1)
+
+
 def test_a_write_that_is_answered_after_the_wrong_answer_is_not_said_to_be_unanswered():
     run = Run("pb-1")
     run.operation(1, 1.0, "ck-1", "put", "a", "new", None)

@@ -108,3 +108,43 @@ def test_the_shared_line_has_the_time_of_a_late_arrival():
         if (event.method, event.dst) == ("Offer", "kv-2") and event.kind != "request":
             event.t += 0.01
     assert 'kv-2: {"OK":true}, the request arrives at 1.0130 s;' in run.told(STALE, 3.1)
+
+
+def test_a_late_arrival_gets_no_second_line_if_another_line_overtakes_it():
+    run = missed_decision()
+    for event in run.events:
+        if (event.method, event.dst) == ("Offer", "kv-2") and event.kind != "request":
+            event.t += 0.6
+    assert "arrives at kv-2" not in run.told(STALE, 3.1)
+
+
+def test_a_ballot_that_is_a_record_is_no_value():
+    ballot = {"kv.Proposal": {"Round": 77, "Peer": "kv-0"}}
+    assert LINE in missed_decision({"Slot": 4, "N": ballot, "Command": PUT}).told(STALE, 3.1)
+
+
+def test_the_decision_of_another_instance_is_not_in_the_line():
+    story = missed_decision(tell={"Known": [{"kv.Decision": {"Seq": 9, "Value": PUT}}]}).told(STALE, 3.1)
+    assert "Tell for instance 9: Op(" in story
+
+
+def test_a_message_that_also_has_a_configuration_keeps_its_line():
+    configuration = {"kv.Config": {"Num": 2, "Shards": [1, 1], "Groups": {}}}
+    story = missed_decision(tell={"Decisions": {"4": PUT, "5": configuration}}).told(STALE, 3.1)
+    assert "1.5000  kv-0 → kv-2: Tell(" in story
+
+
+def test_the_message_at_which_a_server_crashes_is_written_out():
+    run = Run("kv-0", "kv-1", "kv-2")
+    for peer in ("kv-1", "kv-2"):
+        run.message(1.0, "kv-0", peer, "Offer", [{"Seq": 4, "N": 77, "V": PUT}], reply=YES)
+    run.events.append(Event(1.1, "crash", "kv-2", text="KeyError"))
+    assert "Offer(Seq=4, N=77, " in run.told("it failed", 1.2, subject={"servers": ["kv-2"]}, symptom="stop")
+
+
+def test_a_proposal_that_repeats_until_the_end_of_a_hang_keeps_its_ballot():
+    run = Run("kv-0", "kv-1", "kv-2")
+    for ballot in range(1, 11):
+        for peer in ("kv-1", "kv-2"):
+            run.message(ballot, "kv-0", peer, "Offer", [{"Seq": 4, "N": ballot, "V": PUT}], reply=NO)
+    assert "Offer(Seq=4, N=10, " in run.told("no answer", 10.5, subject={"servers": ["kv-0"]}, symptom="hang")
