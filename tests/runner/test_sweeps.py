@@ -143,7 +143,7 @@ def test_the_debugger_and_the_shrinker_run_the_episode_that_fails(tmp_path):
         mistaken(tmp_path / "wrong", ROOT / "lab1_pbservice", "pbservice/server.py", check, careless),
     )
     done = lab("test", *GET, *whose, "--world", "sim", "--seed", 1, status=1)
-    assert "pb-1 → pb-2: Forward(viewnum=2, writes=[]) → the episode holds the reply back" in done.stdout
+    assert "pb-1 → pb-2: Forward(viewnum=2, writes=[]) → the reply is held back" in done.stdout
     episode = replay_of(done)[-2:]
     test, saved = "pbservice::test_sweep_of_a_get", tmp_path / "run.json"
     lab("shrink", test, "--seed", 1, "--out", saved, *whose, status=0)
