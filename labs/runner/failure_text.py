@@ -23,7 +23,7 @@ MAX_ROWS_PER_OTHER_FAILURE: Final = 3
 MIN_MESSAGE_ROWS: Final = 3
 """A message keeps this many rows, however small the terminal is."""
 MIN_WAITING_ROWS: Final = 4
-"""This many rows of a hang's report come before the story."""
+"""This many rows of a hang's report come before the story. They have the lines at which the servers wait."""
 MIN_STORY_ROWS: Final = 4
 """The end of a story is shown only if it gets this many rows."""
 _STORY_TIME: Final = re.compile(r" *\d+\.\d+  ")
@@ -55,17 +55,22 @@ def format_full(console: Console, failure: Failure, is_simplified: bool) -> list
     return [*rows, Text(f"files   {display_path(Path(failure.folder))}")]
 
 
+def main_evidence(console: Console, failure: Failure) -> list[Text]:
+    """Return the rows that `format_shortened` places first."""
+    first_waits = _rows(console, failure.hang_report)[:MIN_WAITING_ROWS]
+    return [*_message(console, failure), *_first_rule(console, failure), *first_waits, *_story(console, failure)]
+
+
 def format_shortened(console: Console, failure: Failure, room: Room, commands: list[Text]) -> ShortFailure:
     """Return the parts of a failure that fit into the room, and its `commands` if they fit, too.
 
     The parts get their rows in the order of their importance. That differs from their order on the screen.
     """
-    all_waits = _rows(console, failure.hang_report)  # the lines at which the servers wait
-    whole_story = _section(console, failure.story)[1:]
-    rule = room.take(_rows(console, "".join(failure.rules[:1])))
-    for_waits = min(len(all_waits), MIN_WAITING_ROWS)
-    message = room.take_all(_cut_middle(_rows(console, without_traceback(failure.message)), room.rows - for_waits))
-    waits = room.take_first(all_waits[:for_waits])
+    all_waits, whole_story = _rows(console, failure.hang_report), _story(console, failure)
+    rule = room.take(_first_rule(console, failure))
+    first_waits = all_waits[:MIN_WAITING_ROWS]
+    message = room.take_all(_cut_middle(_message(console, failure), room.rows - len(first_waits)))
+    waits = room.take_first(first_waits)
     story = room.take(whole_story)
     hint = room.take(_hint(console, failure))
     commands = room.take(commands)
@@ -76,6 +81,18 @@ def format_shortened(console: Console, failure: Failure, room: Room, commands: l
     logs = room.take(_logs(console, failure))
     table = room.take(_section(console, failure.table))
     return ShortFailure([*message, *where, *rule, *other_rules, *hint, *waits, *story, *logs, *table], commands)
+
+
+def _message(console: Console, failure: Failure) -> list[Text]:
+    return _rows(console, without_traceback(failure.message))
+
+
+def _first_rule(console: Console, failure: Failure) -> list[Text]:
+    return _rows(console, failure.rules[0]) if failure.rules else []
+
+
+def _story(console: Console, failure: Failure) -> list[Text]:
+    return _section(console, failure.story)[1:]  # without the empty row
 
 
 def _cut_middle(message: list[Text], rows: int) -> list[Text]:

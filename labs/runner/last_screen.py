@@ -18,7 +18,7 @@ from rich.text import Text
 
 from labs.runner import failure_text, points_summary, stage_progress
 from labs.runner.graded_item import GradedItem
-from labs.runner.lower_services import LowerServices
+from labs.runner.lower_services import LowerFailure, LowerServices
 from labs.runner.next_steps import NextSteps
 from labs.runner.open_failures import Change, Record
 from labs.runner.options import TestOptions
@@ -38,8 +38,9 @@ The arguments are the id of the test, its failure, and a function that shows the
 """
 MIN_STORY_WIDTH: Final = 40
 """The story of a failure gets at least this many columns."""
-RESERVED_ROWS: Final = 2
-"""The rows that stay free for the shell's prompt, or for the lines of `--watch`."""
+PROMPT_ROWS: Final = 1
+WATCH_ROWS: Final = 2
+"""The rows that stay free for the shell's prompt, or for the note and the keys of `--watch`."""
 DETAILS_FILE: Final = ".details.txt"
 """The file in a run's folder with all details of the failure, in colour. Only a run under `--watch` writes it."""
 NAMED_CHANGES: Final[tuple[Change, ...]] = ("fixed", "newly failing")
@@ -134,8 +135,8 @@ class LastScreen:
             self._lower.simulate_first_stages(progress)
 
     @property
-    def _lower_fails(self) -> bool:
-        return bool(self._lower and self._lower.failure())
+    def _lower_failure(self) -> LowerFailure | None:
+        return self._lower.failure() if self._lower else None
 
     def _item(self, attempt: Attempt) -> GradedItem:
         return self._items[attempt.item_id]
@@ -158,7 +159,7 @@ class LastScreen:
     def _show_failure(self, attempt: Attempt) -> None:
         console, failure = self._console, attempt.failure
         assert failure
-        if self._lower_fails:  # the hint and the rules are about the upper service, which may be correct
+        if self._lower_failure:  # the hint and the rules are about the upper service, which may be correct
             failure = replace(failure, catches="", rules=[])
         head = [*self._status(), Text(), *self._title(attempt)]
         if line := unimplemented_headline(failure.finding.unwritten, self._options.submission):
@@ -171,7 +172,7 @@ class LastScreen:
         searches = self._steps.searches(self._item(attempt), failure, attempt.world)
         tools = [Text(f"{label:7} {command}") for label, command in self._tools(failure).items()]
         commands = [*tools, *self._replay(failure), *searches]
-        foot = [*self._warnings(attempt), *self._page(attempt), *commands]
+        foot = [*self._warnings(attempt), *self._untested_below(attempt), *self._page(attempt), *commands]
         details = [Text(attempt.title, "bold"), *whole, *foot]
         if self._options.watched:  # a pager opens at the top, and a terminal shows the end
             self._save([*details, *others, Text(), *self._status()])
@@ -184,21 +185,25 @@ class LastScreen:
 
     def _short_screen(self, attempt: Attempt, failure: Failure, searches: list[Text]) -> list[Text]:
         """Return as much as fits the terminal. Under `--watch`, keys replace most commands."""
-        room, is_watched = self._room(), self._options.watched
-        status = room.take_all(self._short_status())
+        console, room, is_watched = self._console, self._room(), self._options.watched
+        stages = room.take_all(self._stages)
         title = room.take_all(self._title(attempt))
         warnings = room.take_all(self._warnings(attempt))
         tools = [Text(f"{label}: {command}") for label, command in self._tools(failure).items()]
         tools.append(Text("Scroll up for all details.", "dim"))
-        tools = [] if is_watched else room.take_all(side_by_side(tools, self._console.width))
+        tools = [] if is_watched else room.take_all(side_by_side(tools, console.width))
+        with room.keeping(failure_text.main_evidence(console, failure)):
+            scores = room.take(self._scores())
+            warnings += room.take(self._untested_below(attempt))
         commands = searches or ([] if is_watched else self._replay(failure))
-        evidence, commands = failure_text.format_shortened(self._console, failure, room, commands)
+        evidence, commands = failure_text.format_shortened(console, failure, room, commands)
         page = room.take(self._page(attempt))
         gap = room.take([Text()])
-        return [*status, *gap, *title, *evidence, *warnings, *page, *commands, *tools]
+        return [*scores, *stages, *gap, *title, *evidence, *warnings, *page, *commands, *tools]
 
     def _room(self) -> Room:
-        return Room(self._console.height - RESERVED_ROWS, self._console.width)
+        reserved = WATCH_ROWS if self._options.watched else PROMPT_ROWS
+        return Room(self._console.height - reserved, self._console.width)
 
     def _save(self, details: list[Text]) -> None:
         with self._console.capture() as text:
@@ -213,12 +218,17 @@ class LastScreen:
     def _warnings(self, attempt: Attempt) -> list[Text]:
         """Return the reasons why the failure's cause may lie elsewhere, or why it has no explanation."""
         lines = self._unfinished_before(attempt)
-        if self._lower and not lines:
-            lines = self._steps.lower_services(self._lower, attempt.suite, self._console.width)
+        if not lines and (failure := self._lower_failure):
+            lines = self._steps.lower_failure(failure, attempt.suite, self._console.width)
         file = self._failure_folder / explanation_errors.TRACEBACK_FILE
         if file.exists():
             lines.append(Text(f"{explanation_errors.NOTE} Traceback: {display_path(file)}", "yellow"))
         return lines
+
+    def _untested_below(self, attempt: Attempt) -> list[Text]:
+        if not self._lower or self._lower_failure or self._unfinished_before(attempt):
+            return []
+        return self._steps.untested_below(self._lower.not_passed(), attempt.suite)
 
     def _unfinished_before(self, failed: Attempt) -> list[Text]:
         """If a run in real processes was stopped before an earlier stage had finished, lead to that stage."""
@@ -228,7 +238,7 @@ class LastScreen:
 
     def _page(self, attempt: Attempt) -> list[Text]:
         """Say where to read about the failure's stage, unless the cause may be in any other."""
-        is_elsewhere = self._unfinished_before(attempt) or self._lower_fails
+        is_elsewhere = self._unfinished_before(attempt) or self._lower_failure
         return [] if is_elsewhere or self._item(attempt).is_generated else self._steps.page(attempt.lab, attempt.stage)
 
     def _tools(self, failure: Failure) -> dict[str, str]:
@@ -299,13 +309,12 @@ class LastScreen:
                 lines[-1].truncate(self._console.width, overflow="ellipsis")
         return lines
 
-    def _short_status(self) -> list[Text]:
-        """Like `_status`, in two or three rows."""
+    def _scores(self) -> list[Text]:
+        """Return the figures of `_status` in one or two rows."""
         scores = [self._counts()]
         for lab, results in self._scored_labs().items():
             scores.append(points_summary.total_points(f"{lab} {self._total_label}", results))
-        width = self._console.width
-        return [*side_by_side(scores, width), *side_by_side([*self._stages, *self._changes_line()], width)]
+        return side_by_side([*scores, *self._changes_line()], self._console.width)
 
     def _counts(self) -> Text:
         counts = points_summary.tally([summarise(attempts) for attempts in by_test(self._run.attempts)])

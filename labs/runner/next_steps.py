@@ -9,9 +9,10 @@ from typing import Final
 
 from rich.text import Text
 
+from labs.course.manifest import Suite
 from labs.course.submission import SubmissionCommand, commands
 from labs.runner.graded_item import GradedItem
-from labs.runner.lower_services import LowerServices
+from labs.runner.lower_services import LowerFailure
 from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions
 from labs.scoring.results import SEED_SEARCH_HINT, Failure
@@ -58,18 +59,20 @@ class NextSteps:
             return []
         return [Text(reason), Text(f"race    {self._test_command([target])} --race")]
 
-    def lower_services(self, lower: LowerServices, upper: str, width: int) -> list[Text]:
-        """Lead to the services below the suite `upper`, unless they have passed."""
-        if failure := lower.failure():
-            name = failure.test.suite.name
-            heading = Text(f"The cause may be in {name}, which {upper} uses. Begin with its failure:", "bold yellow")
-            summary = Text(printable_line(f"  {failure.test.grade.title}: {failure.headline}"))
-            summary.truncate(2 * width, overflow="ellipsis")
-            return [heading, summary, Text(f"test    {self._test_command([name], failure.world)}", "bold")]
-        if names := [suite.name for suite in lower.not_passed()]:
-            advice = f"The services below {upper} are not fully tested with this code:"
-            return [Text(advice, "yellow"), Text(f"test    {self._test_command(names, self._options.world)}")]
-        return []
+    def lower_failure(self, failure: LowerFailure, upper: str, width: int) -> list[Text]:
+        """Lead to the failure of a service below the suite `upper`."""
+        name = failure.test.suite.name
+        heading = Text(f"The cause may be in {name}, which {upper} uses. Begin with its failure:", "bold yellow")
+        summary = Text(printable_line(f"  {failure.test.grade.title}: {failure.headline}"))
+        summary.truncate(2 * width, overflow="ellipsis")
+        return [heading, summary, Text(f"test    {self._test_command([name], failure.world)}", "bold")]
+
+    def untested_below(self, suites: Sequence[Suite], upper: str) -> list[Text]:
+        """Give the command for these services below the suite `upper`, if there are any."""
+        if not suites:
+            return []
+        advice = Text(f"The services below {upper} are not fully tested with this code:", "yellow")
+        return [advice, Text(f"test    {self._test_command([suite.name for suite in suites], self._options.world)}")]
 
     def unwritten_below(self, test: GradedItem, failure: Failure) -> list[Text]:
         """If a test has reached unwritten code in the folder of a lower service, lead to that service."""

@@ -1,6 +1,7 @@
 """Share the rows of a terminal among the parts of a screen."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from typing import Final
 
 from rich.text import Text
@@ -31,6 +32,14 @@ class Room:
     def take_first(self, lines: list[Text]) -> list[Text]:
         """Give rows to as many of these lines as fit, and return those. Each must be at most one row."""
         return self.take_all(lines[: max(0, self.rows)])
+
+    @contextmanager
+    def keeping(self, lines: list[Text]) -> Iterator[None]:
+        """Keep enough rows free for these lines during the block, unless they would not fit anyway."""
+        kept = self._height(lines) if self.fits(lines) else 0
+        self.rows -= kept
+        yield
+        self.rows += kept
 
     def _height(self, lines: list[Text]) -> int:
         return sum(1 + max(0, line.cell_len - 1) // self._width for line in lines)

@@ -7,6 +7,7 @@ Then the calls are put into words. All lines are sorted by their place in the tr
 from collections.abc import Collection, Sequence
 from typing import Final, NamedTuple
 
+from labs.cluster.log_warnings import without_warnings
 from labs.course import Course
 from labs.story import conflicting_answers, fault_evidence, held_messages
 from labs.story.call_lists import without_none
@@ -236,7 +237,7 @@ def _last_log_lines(run: TraceIndex) -> list[Line]:
         return []
     last_by_server = {}
     for at, event in enumerate(run.events):
-        if event.kind == "log" and event.src in run.servers and event.text.strip():
+        if event.kind == "log" and event.src in run.servers and without_warnings(event.text).strip():
             last_by_server[event.src] = at
     line_by_text = {}
     for at in sorted(last_by_server.values()):

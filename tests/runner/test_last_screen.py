@@ -49,7 +49,7 @@ def show(tmp_path, monkeypatch):
         LastScreen(console, options, items, FinishedRun(tmp_path, attempts, 1.0, False), Record(options)).show()
         show.output = console.file.getvalue()
         rows = [line[at : at + 80] for line in show.output.splitlines() for at in range(0, len(line) or 1, 80)]
-        return "\n".join(rows[-22:])
+        return "\n".join(rows[-22:] if options.watched else rows[-23:])
 
     show.code = "first"
     return show
@@ -60,11 +60,19 @@ def in_stages(*stages):
 
 
 def test_a_long_story_gets_its_rows_before_the_hint_and_the_commands(show, snapshot):
-    failure = {"story": story(15), "rules": RULES, "catches": "a guess", "where": "at test.py:1"}
+    failure = {"story": story(16), "rules": RULES, "catches": "a guess", "where": "at test.py:1"}
     visible = show("lab1", in_stages(6, 7, 9), failure)
-    assert all(line in visible for line in story(15))
+    assert all(line in visible for line in story(16))
     assert visible == snapshot
     assert "Hint: a guess" in show.output
+
+
+def test_the_scores_give_way_only_if_the_whole_story_then_fits(show):
+    assert ["points" in show("lab1", in_stages(6), {"story": story(size)}) for size in (17, 18, 19)] == [
+        True,
+        False,
+        True,
+    ]
 
 
 def test_a_story_that_is_too_long_keeps_its_end_and_says_so(show):
@@ -82,13 +90,13 @@ def test_a_hang_keeps_its_first_waiting_lines_and_its_hint(show):
 
 
 @pytest.mark.parametrize("world", ["sim", "process"])
-def test_the_points_and_the_title_stay_visible_whatever_the_size_of_the_failure(show, world):
+def test_the_stages_and_the_title_stay_visible_whatever_the_size_of_the_failure(show, world):
     for size in (0, 3, 9, 14, 30):
         lines = "\n".join(["a line"] * size)
         failure = {"message": f"wrong\n{lines}", "hang_report": lines, "story": story(size), "rules": RULES}
         failure |= {"search": "./lab test --for 2m" if world == "process" else "", "table": ["Table", lines]}
         visible = show("viewservice", in_stages(2), failure, world)
-        assert re.search(r"(?s) failed in 1.0 s.*points.*> stage 2.*Next: First backup\n  wrong", visible), visible
+        assert re.search(r"(?s)> stage 2.*Next: First backup\n  wrong", visible), visible
 
 
 def test_under_a_watch_the_details_go_to_a_file_and_keys_replace_the_commands(show, tmp_path):

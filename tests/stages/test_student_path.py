@@ -57,7 +57,7 @@ def test_the_skeleton_leads_to_a_file_and_a_finished_stage_to_the_next(project, 
 def test_the_screen_the_report_and_the_debugger_have_the_same_failure(project):
     planted("lab1_pbservice", "Gets do not ask the backup", project / "wrong")
     visible = screen(project, "lab1", "--seeds=1", "--submission=wrong")
-    title, message = re.search(r"(?s)lab1 total .*\n> stage .*\nNext: (.*?)\n  (.*?)\n.*lab debug\n", visible).groups()
+    title, message = re.search(r"(?s)lab1 total .*> stage .*\nNext: (.*?)\n  (.*?)\n.*lab debug", visible).groups()
     report = (project / "runs/latest/report.html").read_text()
     assert title in report.partition("Begin with this failure")[2].partition("</li>")[0]
     assert message in lab_of(project, "debug").stdout

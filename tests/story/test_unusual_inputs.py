@@ -98,6 +98,13 @@ def test_a_hang_is_about_the_operation_that_waits_and_not_about_the_last_answere
     assert told.endswith('ck-1 has waited for Put("a", "new") since 1.0000 s')
 
 
+def test_an_operation_that_was_refused_has_not_waited():
+    run = Run("pb-1")
+    run.events.append(Event(1.0, "call", "ck-1", "", 2, "put", {"key": "a", "value": "new"}))
+    told = run.told("the Clerk has no method Put", 1.0, subject={"asked": "ck-1"}, symptom="wrong")
+    assert told.endswith("""the test fails during ck-1's Put("a", "new")""")
+
+
 def test_of_several_requests_the_one_with_the_stated_value_has_failed():
     run = Run("rsm-0")
     for t, value in ((1.0, "x"), (2.0, "y")):
