@@ -130,13 +130,15 @@ class LastScreen:
         is_explained = failure.finding.server_error or failure.cause in ("not loaded", "not built", "crash")
         if attempt.status != "failed" or is_explained or self._options.is_grading:
             return
-        self._lower = LowerServices(self._options, self._item(attempt).suite, self._record)
+        is_hang = failure.finding.symptom == "hang"
+        self._lower = LowerServices(self._options, self._item(attempt).suite, is_hang, self._record)
         if not self._run.interrupted:
             self._lower.simulate_first_stages(progress)
 
     @property
-    def _lower_failure(self) -> LowerFailure | None:
-        return self._lower.failure() if self._lower else None
+    def _lower_cause(self) -> LowerFailure | None:
+        failure = self._lower.failure() if self._lower else None
+        return failure if failure and failure.may_be_the_cause else None
 
     def _item(self, attempt: Attempt) -> GradedItem:
         return self._items[attempt.item_id]
@@ -159,7 +161,7 @@ class LastScreen:
     def _show_failure(self, attempt: Attempt) -> None:
         console, failure = self._console, attempt.failure
         assert failure
-        if self._lower_failure:  # the hint and the rules are about the upper service, which may be correct
+        if self._lower_cause:  # the hint and the rules are about the upper service, which may be correct
             failure = replace(failure, catches="", rules=[])
         head = [*self._status(), Text(), *self._title(attempt)]
         if line := unimplemented_headline(failure.finding.unwritten, self._options.submission):
@@ -172,7 +174,7 @@ class LastScreen:
         searches = self._steps.searches(self._item(attempt), failure, attempt.world)
         tools = [Text(f"{label:7} {command}") for label, command in self._tools(failure).items()]
         commands = [*tools, *self._replay(failure), *searches]
-        foot = [*self._warnings(attempt), *self._untested_below(attempt), *self._page(attempt), *commands]
+        foot = [*self._warnings(attempt), *self._lower_note(attempt), *self._page(attempt), *commands]
         details = [Text(attempt.title, "bold"), *whole, *foot]
         if self._options.watched:  # a pager opens at the top, and a terminal shows the end
             self._save([*details, *others, Text(), *self._status()])
@@ -194,7 +196,7 @@ class LastScreen:
         tools = [] if is_watched else room.take_all(side_by_side(tools, console.width))
         with room.keeping(failure_text.main_evidence(console, failure)):
             scores = room.take(self._scores())
-            warnings += room.take(self._untested_below(attempt))
+            warnings += room.take(self._lower_note(attempt))
         commands = searches or ([] if is_watched else self._replay(failure))
         evidence, commands = failure_text.format_shortened(console, failure, room, commands)
         page = room.take(self._page(attempt))
@@ -218,17 +220,17 @@ class LastScreen:
     def _warnings(self, attempt: Attempt) -> list[Text]:
         """Return the reasons why the failure's cause may lie elsewhere, or why it has no explanation."""
         lines = self._unfinished_before(attempt)
-        if not lines and (failure := self._lower_failure):
-            lines = self._steps.lower_failure(failure, attempt.suite, self._console.width)
+        if not lines and (failure := self._lower_cause):
+            lines = self._steps.lower_cause(failure, attempt.suite, self._console.width)
         file = self._failure_folder / explanation_errors.TRACEBACK_FILE
         if file.exists():
             lines.append(Text(f"{explanation_errors.NOTE} Traceback: {display_path(file)}", "yellow"))
         return lines
 
-    def _untested_below(self, attempt: Attempt) -> list[Text]:
-        if not self._lower or self._lower_failure or self._unfinished_before(attempt):
+    def _lower_note(self, attempt: Attempt) -> list[Text]:
+        if not self._lower or self._lower_cause or self._unfinished_before(attempt):
             return []
-        return self._steps.untested_below(self._lower.not_passed(), attempt.suite)
+        return self._steps.lower_note(self._lower, attempt.suite, self._console.width)
 
     def _unfinished_before(self, failed: Attempt) -> list[Text]:
         """If a run in real processes was stopped before an earlier stage had finished, lead to that stage."""
@@ -238,7 +240,7 @@ class LastScreen:
 
     def _page(self, attempt: Attempt) -> list[Text]:
         """Say where to read about the failure's stage, unless the cause may be in any other."""
-        is_elsewhere = self._unfinished_before(attempt) or self._lower_failure
+        is_elsewhere = self._unfinished_before(attempt) or self._lower_cause
         return [] if is_elsewhere or self._item(attempt).is_generated else self._steps.page(attempt.lab, attempt.stage)
 
     def _tools(self, failure: Failure) -> dict[str, str]:

@@ -1,6 +1,12 @@
 """When a service fails, look at the services that it uses. A key/value service cannot work on a wrong Paxos.
 
 This changes no points and no status. It only adds a few lines to the last screen.
+
+Most unfinished solutions fail some test of a lower service that has nothing to do with the failure above. So a lower
+failure is called a possible *cause* only if both of these hold. Any other is just mentioned.
+
+* The test is basic: the service's first one, or one without a plus in its part. The others are about rare situations.
+* Its symptom can explain the upper one. A Paxos that hangs makes a service hang, but never gives it a wrong answer.
 """
 
 import time
@@ -35,13 +41,15 @@ class LowerFailure(NamedTuple):
     test: GradedItem
     world: World
     headline: str
+    may_be_the_cause: bool
 
 
 class LowerServices:
-    """The student's own services below one suite."""
+    """The student's own services below a suite that has failed. `is_hang` says whether that was a timeout."""
 
-    def __init__(self, options: TestOptions, suite: Suite, record: Record) -> None:
+    def __init__(self, options: TestOptions, suite: Suite, is_hang: bool, record: Record) -> None:
         self._options = options
+        self._is_hang = is_hang
         self._record = record
         self._tests: dict[Suite, list[GradedItem]] = {}
         """The tests of each lower service in learning order, the lowest service first."""
@@ -54,12 +62,18 @@ class LowerServices:
                     self._tests[lower] = in_learning_order(course, tests)
 
     def failure(self) -> LowerFailure | None:
-        """Return the first known failure of the lowest service that has one."""
+        """Return the first known failure of the lowest service that has one. A possible cause comes before others."""
+        failures = []
         for tests in self._written().values():
             for test in tests:
                 if world := self._record.failing_world(test):
-                    return LowerFailure(test, world, self._record.verdict(test, world).headline)
-        return None
+                    verdict = self._record.verdict(test, world)
+                    may_be_the_cause = self._is_basic(test) and (self._is_hang or not verdict.is_hang)
+                    failures.append(LowerFailure(test, world, verdict.headline, may_be_the_cause))
+        return min(failures, key=lambda failure: not failure.may_be_the_cause, default=None)
+
+    def _is_basic(self, test: GradedItem) -> bool:
+        return test.grade.is_original or test is self._tests[test.suite][0]
 
     def not_passed(self) -> list[Suite]:
         """Return the services that have not passed all their tests with the current code."""
@@ -83,7 +97,7 @@ class LowerServices:
 
     def simulate_first_stages(self, progress: Callable[[str], object]) -> None:
         """Simulate the tests that have no result with the current code, until the time is over."""
-        tests = [test for test in self._untried() if self._may_be_the_cause(test)]
+        tests = [test for test in self._untried() if self._is_worth_running(test)]
         if not tests:
             return
         progress(f"checking {' and '.join(dict.fromkeys(test.suite.name for test in tests))}")
@@ -95,7 +109,7 @@ class LowerServices:
         with SimWorker() as worker:
             worker.deadline = time.monotonic() + MAX_SECONDS
             for test in tests:
-                if self._may_be_the_cause(test):
+                if self._is_worth_running(test):
                     self._simulate(worker, test, go[test.suite.package])
 
     def _simulate(self, worker: SimWorker, test: GradedItem, go: GoProgram | None) -> None:
@@ -106,22 +120,24 @@ class LowerServices:
             elif outcome.status == "failed":
                 self._record.add_first_seed(test, failure_of(test, outcome, replay="", folder=""))
 
-    def _may_be_the_cause(self, test: GradedItem) -> bool:
-        """Whether the test's service is begun, and lies below each service that is known to fail."""
+    def _is_worth_running(self, test: GradedItem) -> bool:
+        """Whether the test's service is begun, and its failure would be shown in place of the one that is known."""
         services = list(self._written())
-        if failure := self.failure():
+        failure = self.failure()
+        if failure and failure.may_be_the_cause:
             services = services[: services.index(failure.test.suite)]
-        return test.suite in services
+        return test.suite in services and (failure is None or self._is_basic(test))
 
     def _untried(self) -> list[GradedItem]:
-        """Return the tests to simulate. The services take turns, so that each gets some of the time."""
+        """Return the tests to simulate, the basic ones first. The services take turns, so that each gets some time."""
         by_service = []
         for suite, tests in self._tests.items():
             if self._can_simulate(suite):
                 first_stages = sorted({test.position.stage for test in tests})[:FIRST_STAGES]
                 early = [test for test in tests if test.position.stage in first_stages]
                 by_service.append([test for test in early if _is_quick(test) and not self._has_result(test)])
-        return [test for turn in zip_longest(*by_service) for test in turn if test]
+        in_turns = [test for turn in zip_longest(*by_service) for test in turn if test]
+        return sorted(in_turns, key=lambda test: not self._is_basic(test))
 
     def _has_result(self, test: GradedItem) -> bool:
         return any(self._record.verdict(test, world).code == self._record.code(test) for world in WORLDS)

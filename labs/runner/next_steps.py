@@ -2,6 +2,7 @@
 
 import os
 import shlex
+import textwrap
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -9,10 +10,9 @@ from typing import Final
 
 from rich.text import Text
 
-from labs.course.manifest import Suite
 from labs.course.submission import SubmissionCommand, commands
 from labs.runner.graded_item import GradedItem
-from labs.runner.lower_services import LowerFailure
+from labs.runner.lower_services import LowerFailure, LowerServices
 from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions
 from labs.scoring.results import SEED_SEARCH_HINT, Failure
@@ -59,20 +59,24 @@ class NextSteps:
             return []
         return [Text(reason), Text(f"race    {self._test_command([target])} --race")]
 
-    def lower_failure(self, failure: LowerFailure, upper: str, width: int) -> list[Text]:
-        """Lead to the failure of a service below the suite `upper`."""
+    def lower_cause(self, failure: LowerFailure, upper: str, width: int) -> list[Text]:
+        """Lead to a failure that may be the cause of one in the suite `upper`."""
         name = failure.test.suite.name
-        heading = Text(f"The cause may be in {name}, which {upper} uses. Begin with its failure:", "bold yellow")
-        summary = Text(printable_line(f"  {failure.test.grade.title}: {failure.headline}"))
-        summary.truncate(2 * width, overflow="ellipsis")
-        return [heading, summary, Text(f"test    {self._test_command([name], failure.world)}", "bold")]
+        heading = Text(f"The cause may be in {name}, which {upper} uses. It fails a basic test:", "bold yellow")
+        summary = printable_line(f"{failure.test.grade.title}: {failure.headline}")
+        rows = textwrap.wrap(summary, width, initial_indent="  ", subsequent_indent="  ", max_lines=2, placeholder=" …")
+        return [heading, *map(Text, rows), Text(f"test    {self._test_command([name], failure.world)}", "bold")]
 
-    def untested_below(self, suites: Sequence[Suite], upper: str) -> list[Text]:
-        """Give the command for these services below the suite `upper`, if there are any."""
-        if not suites:
-            return []
-        advice = Text(f"The services below {upper} are not fully tested with this code:", "yellow")
-        return [advice, Text(f"test    {self._test_command([suite.name for suite in suites], self._options.world)}")]
+    def lower_note(self, lower: LowerServices, upper: str, width: int) -> list[Text]:
+        """If the services below the suite `upper` have not passed, say so, and give their command."""
+        if failure := lower.failure():
+            names, world = [failure.test.suite.name], str(failure.world)
+            note = Text(f"Perhaps unrelated: {names[0]} fails, too: {failure.test.grade.title}", "yellow")
+            note.truncate(width, overflow="ellipsis")
+        else:
+            names, world = [suite.name for suite in lower.not_passed()], self._options.world
+            note = Text(f"The services below {upper} are not fully tested with this code:", "yellow")
+        return [note, Text(f"test    {self._test_command(names, world)}")] if names else []
 
     def unwritten_below(self, test: GradedItem, failure: Failure) -> list[Text]:
         """If a test has reached unwritten code in the folder of a lower service, lead to that service."""

@@ -19,6 +19,7 @@ from tests.stages.solutions import course_of, write_solution
 COURSE = inherited_course()
 SUITES = {suite.name: suite for suite in COURSE.suites}
 WRONG = Failure("wrong", 1, "", "")
+HANG = Failure("no answer", 1, "", "", finding=Finding(symptom="hang"))
 UNWRITTEN = Failure("", 1, "", "", finding=Finding(unwritten=UnwrittenCode("it", "a.py")))
 
 
@@ -27,14 +28,14 @@ def _own_record(tmp_path, monkeypatch):
     monkeypatch.setattr(open_failures, "runs_folder", lambda: tmp_path / "runs")
 
 
-def below(suite, results=(), **chosen):
+def below(suite, results=(), is_hang=False, **chosen):
     """Return the services below a suite, after the tests of the targets in `results` have passed or failed."""
     options = Options(course=COURSE, **chosen)
     record = Record(options)
     for target, failure in dict(results).items():
         for test in select(COURSE, [target]):
             record.add_first_seed(test, failure)
-    return LowerServices(options, SUITES[suite], record)
+    return LowerServices(options, SUITES[suite], is_hang, record)
 
 
 def names(suites):
@@ -49,6 +50,24 @@ def test_a_service_is_below_another_only_if_that_uses_it():
 def test_the_lowest_failure_is_named():
     lower = below("shardkv", {"shardmaster::test_move": WRONG, "lab2::stage2": WRONG})
     assert (lower.failure().test.suite.name, lower.failure().headline) == ("paxos", "wrong")
+
+
+@pytest.mark.parametrize(
+    ("test", "failure", "is_hang", "may_be_the_cause"),
+    [
+        ("paxos::No decision if partitioned", WRONG, False, True),
+        ("paxos::No decision if partitioned", HANG, True, True),
+        ("paxos::No decision if partitioned", HANG, False, False),
+        ("paxos::test_own_vote", WRONG, False, False),
+    ],
+)
+def test_a_possible_cause_is_a_basic_test_whose_symptom_fits(test, failure, is_hang, may_be_the_cause):
+    assert below("kvpaxos", {test: failure}, is_hang).failure().may_be_the_cause == may_be_the_cause
+
+
+def test_a_possible_cause_comes_before_a_lower_failure_that_is_none():
+    lower = below("shardkv", {"paxos::test_own_vote": WRONG, "shardmaster::test_move": WRONG})
+    assert lower.failure().test.suite.name == "shardmaster"
 
 
 def test_a_service_that_has_passed_or_was_never_begun_is_not_mentioned():

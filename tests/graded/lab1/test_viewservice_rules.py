@@ -276,8 +276,8 @@ async def test_restarted_lone_primary(cluster: Cluster) -> None:
 async def test_dead_lone_primary(cluster: Cluster) -> None:
     """Nobody takes the place of a lone primary that dies.
 
-    pb-2 starts long after pb-1 died. Catches: a view server that makes an idle server primary because there is no
-    backup.
+    pb-2 starts long after pb-1 died. Catches: a view server that removes or replaces a dead primary although there is
+    no backup.
     """
 
     async def scenario(players: Players) -> None:
