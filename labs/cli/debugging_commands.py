@@ -80,9 +80,9 @@ def _with_shown_failure(course: Course, options: dict[str, Any]) -> tuple[Course
     options = options | saved | typed
     settings = TestOptions(course=course, submission=options["submission"], patience=options["patience"])
     test = select_one(course, str(course.locate(shown.test)))
-    runs = shown_run.runs_of(record, shown, test, settings)
-    if typed.keys().isdisjoint({"seed", "episode", "patience"}):
-        run = shown_run.still_failing(test, runs, settings)
+    runs = shown_run.runs_of(record, shown)
+    if typed.keys().isdisjoint({"seed", "episode", "patience"}) or not runs:
+        run = shown_run.choose(runs, shown, test, settings)
     else:
         run = runs[0]._replace(schedule=None)
     return course, options | run._asdict() | {"test": test.target} | typed

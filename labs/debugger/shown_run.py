@@ -35,33 +35,39 @@ def latest_failure() -> tuple[SavedRecord, ShownFailure]:
     )
 
 
-def runs_of(record: SavedRecord, shown: ShownFailure, test: GradedItem, options: TestOptions) -> list[ShownRun]:
-    """Return the runs in which a test has failed: the simplified one, if there is one, and then the newest first.
-
-    Raises `BadUsage` if it has failed only in real processes.
-    """
-    verdict = record.verdict(shown.test, "sim")
-    if not verdict.failure:
-        raise BadUsage(
-            "the latest failure was in real processes, which cannot be repeated. "
-            f"First find it in the simulation: {test.search(options)}"
-        )
-    runs = [ShownRun(failed.run.seed, failed.run.episode or None) for failed in verdict.failed_runs]
+def runs_of(record: SavedRecord, shown: ShownFailure) -> list[ShownRun]:
+    """Return the simulated runs in which the test has failed: the simplified one, if any, and then the newest first."""
+    failed_runs = record.verdict(shown.test, "sim").failed_runs
+    runs = [ShownRun(failed.run.seed, failed.run.episode or None) for failed in failed_runs]
     simplest = Path(shown.folder, SCHEDULE_FILE)
-    if simplest.is_file():
+    if shown.world == "sim" and simplest.is_file():
         schedule = Schedule.read(simplest)
         runs.insert(0, ShownRun(schedule.seed, schedule.episode or None, simplest))
     return runs
 
 
-def still_failing(test: GradedItem, runs: list[ShownRun], options: TestOptions) -> ShownRun:
+def choose(runs: list[ShownRun], shown: ShownFailure, test: GradedItem, options: TestOptions) -> ShownRun:
     """Return the first of these runs that fails with the current code. If all pass, return the newest whole seed.
 
     After an edit, a simplified run often passes although the bug is still there, because its choices meet other
-    messages. Raises `BadUsage`.
+    messages. Raises `BadUsage` if the shown failure was in real processes, and no simulated run fails.
     """
-    if len(runs) == 1:
-        return runs[0]
+    if shown.world == "sim":
+        whole = next(candidate for candidate in runs if candidate.schedule is None)
+        return whole if len(runs) == 1 else _first_failing(runs, test, options) or whole
+    if shown.is_race:
+        raise BadUsage(
+            "the latest failure was a data race, which the simulation seldom shows. Begin with its two lines"
+        )
+    if failing := _first_failing(runs, test, options):
+        return failing
+    raise BadUsage(
+        "the latest failure was in real processes, which cannot be repeated. "
+        f"First find it in the simulation: {test.search(options)}"
+    )
+
+
+def _first_failing(runs: list[ShownRun], test: GradedItem, options: TestOptions) -> ShownRun | None:
     with SimWorker() as worker:
         for candidate in runs:
             job = job_of(options.course, test, candidate.seed, options.submission, options.patience)
@@ -69,4 +75,4 @@ def still_failing(test: GradedItem, runs: list[ShownRun], options: TestOptions) 
             choices = Schedule.read(candidate.schedule).choices if candidate.schedule else None
             if run(worker, job, choices).is_wrong:
                 return candidate
-    return next(candidate for candidate in runs if candidate.schedule is None)
+    return None

@@ -52,13 +52,15 @@ def format_full(console: Console, failure: Failure, is_simplified: bool) -> list
     rows += [*_section(console, failure.table), *_rows(console, failure.rerun_note)]
     if is_simplified:
         rows += _rows(console, f"This is a simpler run than that of seed {failure.seed}, whose message differs.", "dim")
-    return [*rows, Text(f"files   {display_path(Path(failure.folder))}")]
+    return [*rows, _files(failure)]
 
 
-def main_evidence(console: Console, failure: Failure) -> list[Text]:
-    """Return the rows that `format_shortened` places first."""
+def main_evidence(console: Console, failure: Failure, room: Room) -> list[Text]:
+    """Return the rows that `format_shortened` places first. The story is among them only if all of it fits."""
     first_waits = _rows(console, failure.hang_report)[:MIN_WAITING_ROWS]
-    return [*_message(console, failure), *_first_rule(console, failure), *first_waits, *_story(console, failure)]
+    rows = [*_message(console, failure), *_first_rule(console, failure), *first_waits]
+    with_story = [*rows, *_story(console, failure)]
+    return with_story if room.fits(with_story) else rows
 
 
 def format_shortened(console: Console, failure: Failure, room: Room, commands: list[Text]) -> ShortFailure:
@@ -75,12 +77,13 @@ def format_shortened(console: Console, failure: Failure, room: Room, commands: l
     hint = room.take(_hint(console, failure))
     commands = room.take(commands)
     waits += room.take_first(all_waits[len(waits) :])
+    files = [] if failure.debug else room.take([_files(failure)])  # without the debugger, the logs matter more
     story = story or room.take(_end_of_story(whole_story, room.rows))
     where = room.take(_rows(console, failure.where, "dim"))
     other_rules = room.take(_rows(console, "\n".join(failure.rules[1:]))) if rule else []
     logs = room.take(_logs(console, failure))
     table = room.take(_section(console, failure.table))
-    return ShortFailure([*message, *where, *rule, *other_rules, *hint, *waits, *story, *logs, *table], commands)
+    return ShortFailure([*message, *where, *rule, *other_rules, *hint, *waits, *story, *logs, *table, *files], commands)
 
 
 def _message(console: Console, failure: Failure) -> list[Text]:
@@ -93,6 +96,10 @@ def _first_rule(console: Console, failure: Failure) -> list[Text]:
 
 def _story(console: Console, failure: Failure) -> list[Text]:
     return _section(console, failure.story)[1:]  # without the empty row
+
+
+def _files(failure: Failure) -> Text:
+    return Text(f"files   {display_path(Path(failure.folder))}")
 
 
 def _cut_middle(message: list[Text], rows: int) -> list[Text]:

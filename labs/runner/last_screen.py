@@ -130,8 +130,7 @@ class LastScreen:
         is_explained = failure.finding.server_error or failure.cause in ("not loaded", "not built", "crash")
         if attempt.status != "failed" or is_explained or self._options.is_grading:
             return
-        is_hang = failure.finding.symptom == "hang"
-        self._lower = LowerServices(self._options, self._item(attempt).suite, is_hang, self._record)
+        self._lower = LowerServices(self._options, self._item(attempt), failure.finding, self._record)
         if not self._run.interrupted:
             self._lower.simulate_first_stages(progress)
 
@@ -194,8 +193,8 @@ class LastScreen:
         tools = [Text(f"{label}: {command}") for label, command in self._tools(failure).items()]
         tools.append(Text("Scroll up for all details.", "dim"))
         tools = [] if is_watched else room.take_all(side_by_side(tools, console.width))
-        with room.keeping(failure_text.main_evidence(console, failure)):
-            scores = room.take(self._scores())
+        with room.keeping(failure_text.main_evidence(console, failure, room)):
+            scores = room.take_all(self._scores()) if self._run.interrupted else room.take(self._scores())
             warnings += room.take(self._lower_note(attempt))
         commands = searches or ([] if is_watched else self._replay(failure))
         evidence, commands = failure_text.format_shortened(console, failure, room, commands)

@@ -5,8 +5,10 @@ This changes no points and no status. It only adds a few lines to the last scree
 Most unfinished solutions fail some test of a lower service that has nothing to do with the failure above. So a lower
 failure is called a possible *cause* only if both of these hold. Any other is just mentioned.
 
-* The test is basic: the service's first one, or one without a plus in its part. The others are about rare situations.
+* The test is basic: the service's first one, or one of its first stages without a plus in its part. The others are
+  about rare situations, speed and memory.
 * Its symptom can explain the upper one. A Paxos that hangs makes a service hang, but never gives it a wrong answer.
+  And an endless loop needs no explanation, because its failure shows its line.
 """
 
 import time
@@ -22,15 +24,16 @@ from labs.go.simulated_program import GoProgram
 from labs.runner.built_programs import simulated_program
 from labs.runner.failure_artifacts import failure_of
 from labs.runner.graded_item import GradedItem, World
-from labs.runner.open_failures import WORLDS, Record
+from labs.runner.open_failures import WORLDS, Record, Verdict
 from labs.runner.options import TestOptions
 from labs.runner.order import in_learning_order
 from labs.runner.selection import select
 from labs.simulation.worker_pool import SimWorker
 from labs.support.exit_status import BadUsage
+from labs.traces.findings import Finding
 
 FIRST_STAGES: Final = 2
-"""This many stages of each lower service are simulated. The later ones are mostly about speed and memory."""
+"""This many stages of each lower service are simulated."""
 MAX_SECONDS: Final = 3.0
 """The time for these simulations. Their results are recorded, so each test runs only once for the same code."""
 
@@ -45,21 +48,22 @@ class LowerFailure(NamedTuple):
 
 
 class LowerServices:
-    """The student's own services below a suite that has failed. `is_hang` says whether that was a timeout."""
+    """The student's own services below the test `failed`, whose failure is `finding`."""
 
-    def __init__(self, options: TestOptions, suite: Suite, is_hang: bool, record: Record) -> None:
+    def __init__(self, options: TestOptions, failed: GradedItem, finding: Finding, record: Record) -> None:
         self._options = options
-        self._is_hang = is_hang
+        self._finding = finding
         self._record = record
         self._tests: dict[Suite, list[GradedItem]] = {}
         """The tests of each lower service in learning order, the lowest service first."""
         course = options.course
         own = packages(course, options.submission) if options.submission else course.packages
-        for lower in course.suites_below(suite):
+        for lower in course.suites_below(failed.suite):
             if lower.package in own:  # otherwise the reference solution stands in for it
                 with suppress(BadUsage):  # the course has none of its tests
-                    tests = select(course, [lower.name], original=options.original)
-                    self._tests[lower] = in_learning_order(course, tests)
+                    tests = in_learning_order(course, select(course, [lower.name], original=options.original))
+                    if due := [test for test in tests if not _comes_after(test, failed)]:
+                        self._tests[lower] = due
 
     def failure(self) -> LowerFailure | None:
         """Return the first known failure of the lowest service that has one. A possible cause comes before others."""
@@ -68,12 +72,19 @@ class LowerServices:
             for test in tests:
                 if world := self._record.failing_world(test):
                     verdict = self._record.verdict(test, world)
-                    may_be_the_cause = self._is_basic(test) and (self._is_hang or not verdict.is_hang)
+                    may_be_the_cause = self._is_basic(test) and self._can_explain(verdict)
                     failures.append(LowerFailure(test, world, verdict.headline, may_be_the_cause))
         return min(failures, key=lambda failure: not failure.may_be_the_cause, default=None)
 
     def _is_basic(self, test: GradedItem) -> bool:
-        return test.grade.is_original or test is self._tests[test.suite][0]
+        return test is self._tests[test.suite][0] or (test.grade.is_original and self._is_early(test))
+
+    def _is_early(self, test: GradedItem) -> bool:
+        stages = sorted({other.position.stage for other in self._tests[test.suite]})
+        return test.position.stage in stages[:FIRST_STAGES]
+
+    def _can_explain(self, lower: Verdict) -> bool:
+        return not self._finding.subject.is_busy and (self._finding.symptom == "hang" or not lower.is_hang)
 
     def not_passed(self) -> list[Suite]:
         """Return the services that have not passed all their tests with the current code."""
@@ -133,8 +144,7 @@ class LowerServices:
         by_service = []
         for suite, tests in self._tests.items():
             if self._can_simulate(suite):
-                first_stages = sorted({test.position.stage for test in tests})[:FIRST_STAGES]
-                early = [test for test in tests if test.position.stage in first_stages]
+                early = filter(self._is_early, tests)
                 by_service.append([test for test in early if _is_quick(test) and not self._has_result(test)])
         in_turns = [test for turn in zip_longest(*by_service) for test in turn if test]
         return sorted(in_turns, key=lambda test: not self._is_basic(test))
@@ -149,6 +159,11 @@ class LowerServices:
             return False
         command = commands(options.course, options.submission).get(suite.package) if options.submission else None
         return command is None or (bool(command.kit) and "sim" in options.worlds)
+
+
+def _comes_after(test: GradedItem, other: GradedItem) -> bool:
+    """Whether a test is in a later stage of the same lab. Lab 2 returns to Paxos in its last stage."""
+    return test.suite.lab == other.suite.lab and test.position.stage > other.position.stage
 
 
 def _is_quick(test: GradedItem) -> bool:

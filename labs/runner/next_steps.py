@@ -5,6 +5,7 @@ import shlex
 import textwrap
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import cached_property
 from pathlib import Path
 from typing import Final
 
@@ -98,8 +99,7 @@ class NextSteps:
         """If a test has passed in this world although it has an open failure, say so, and how to see that failure."""
         title = f'"{test.grade.title}"'
         failing_world = self._record.failing_world(test)
-        runs = self._record.verdict(test, "sim").open_runs
-        if runs and "sim" in (world, failing_world):
+        if runs := self._record.open_runs(test, world):
             problem = f"{title} has failed in the simulation with seed {runs[0].seed}, which has not passed since."
             steps = [Text(f"test    {self._test_command([test.key], 'sim')}", "bold")]
         elif failing_world == "process" and world == "sim":
@@ -110,9 +110,16 @@ class NextSteps:
             problem = f"{title} has passed now, but has also failed with this same code."
             steps = [Text(f"search  {test.search(self._options)}", "bold")] if self._can_be_simulated(test) else []
             steps += self.race(test, test.key, RACE_HINT) if failing_world == "process" else []
+        elif self._record_with_race.failing_world(test):
+            problem = f"{title} has failed with this code under the race detector."
+            steps = self.race(test, test.key, "To see that failure again:")
         else:
             return []
         return [Text(f"Still open: {problem}", "yellow"), *steps]
+
+    @cached_property
+    def _record_with_race(self) -> Record:
+        return Record(replace(self._options, race=True, sandbox=False, limits=None, reference=None))
 
     def next_stage(self, last: GradedItem, tests_of_lab: Sequence[GradedItem], is_whole_lab: bool) -> list[Text]:
         """Say what follows after the stage of the test `last`, which has passed as a whole."""

@@ -2,7 +2,7 @@
 
 "Since the last run", the seeds that run again, the progress by stage, `--watch` and plain `lab debug` all follow from
 this record. There is one for each submission, course and settings. A run with `--out` begins with an empty record and
-saves none, because its result must not depend on earlier runs.
+saves none, because its result must not depend on earlier runs. (A hidden run of `--watch` reads the record.)
 
 The invariant: **a test counts as fixed only if each simulated run in which it failed has passed since, and if it has
 never failed with the current code.** Both halves are needed:
@@ -10,7 +10,8 @@ never failed with the current code.** Both halves are needed:
 * Seed 184 fails. Then a typo makes seed 1 fail, too. When the typo is gone, seed 1 passes, but the bug is still there.
 * A test fails in real processes, and passes the next time without any edit. It is flaky, and not fixed.
 
-A run that has passed is closed, but not forgotten. If the test fails again, all its runs are repeated once more.
+A run that has passed is closed, but the newest of these are still repeated. A bug comes back with an undo or a
+`git stash pop`, and a rare one would not be found again.
 """
 
 import hashlib
@@ -37,6 +38,8 @@ MAX_RECORDS: Final = 100
 MAX_FAILED_VERSIONS: Final = 20
 """A verdict remembers this many versions of the code that have failed."""
 WORLDS: Final[tuple[World, ...]] = ("sim", "process")
+MAX_CLOSED_RUNS: Final = 3
+"""A test repeats this many runs that have passed since they failed."""
 _UNWRITTEN: Final = "unwritten"
 
 Change = Literal["fixed", "newly failing", "failing differently", "failing with a new seed", "failing as before"]
@@ -122,6 +125,9 @@ class Verdict(msgspec.Struct, omit_defaults=True):
         for failed in self.failed_runs:
             if failed.run in passed:
                 failed.has_passed = True
+        closed = [failed for failed in self.failed_runs if failed.has_passed]
+        closed.sort(key=lambda failed: failed.run.seed == 1)  # seed 1 runs anyway, so it is forgotten first
+        self.failed_runs = [failed for failed in self.failed_runs if failed not in closed[MAX_CLOSED_RUNS:]]
 
     def add_pass(self, code: str, repeated: Collection[SimRun]) -> Change | None:
         """Note that the test has passed, also in the runs `repeated`. Say whether it now counts as fixed."""
@@ -146,6 +152,7 @@ class ShownFailure(msgspec.Struct):
     """The id of the test."""
     world: str
     folder: str
+    is_race: bool = False
 
 
 class SavedRecord(msgspec.Struct):
@@ -169,7 +176,7 @@ class Record:
     def __init__(self, options: TestOptions, tests: Iterable[GradedItem] = ()) -> None:
         """`tests` are about to run. Their code is read now, because the user may edit it while they run."""
         self._options = options
-        self._file = None if options.out else _file_of(options)
+        self._file = None if options.out and not options.watched else _file_of(options)
         self._versions = CodeVersions(options.course, options.submission)
         submission = os.path.abspath(options.submission) if options.submission else ""
         self._saved = _read(self._file) or SavedRecord(str(options.course.file or ""), submission, options.patience)
@@ -186,7 +193,19 @@ class Record:
 
     def failing_world(self, test: GradedItem) -> World | None:
         """Return the world in which the test has failed with the current code, if any. The simulation comes first."""
-        return next((world for world in WORLDS if self.code(test) in self.verdict(test, world).failed_code), None)
+        for world in WORLDS:
+            failed_code = self.verdict(test, world).failed_code
+            if failed_code and self.code(test) in failed_code:  # an empty record need not read the code
+                return world
+        return None
+
+    def open_runs(self, test: GradedItem, world: str) -> list[SimRun]:
+        """Return the simulated runs that are still open, although the test has just passed in this world.
+
+        A failure with the first seed is an ordinary one. So after an edit, a pass in real processes settles it, too.
+        """
+        runs = self.verdict(test, "sim").open_runs
+        return runs if "sim" in (world, self.failing_world(test)) else [run for run in runs if run.seed != 1]
 
     def has_passed(self, test: GradedItem) -> bool:
         """Whether the test has passed with the current code in one world, and has failed with it in none."""
@@ -194,11 +213,9 @@ class Record:
         return not self.failing_world(test) and any(self.verdict(test, world).passes(code) for world in WORLDS)
 
     def runs_to_repeat(self, test: GradedItem) -> list[SimRun]:
-        """Return the runs of a test's open failure, except those that the user's `--seed` or `--episode` excludes."""
-        options, verdict = self._options, self.verdict(test, "sim")
-        if not verdict.failed_runs or not verdict.is_open(self.code(test)):
-            return []
-        runs = [failed.run for failed in verdict.failed_runs]
+        """Return the runs in which a test has failed, except those that the user's `--seed` or `--episode` excludes."""
+        options = self._options
+        runs = [failed.run for failed in self.verdict(test, "sim").failed_runs]
         if not options.seeds_by_time:
             runs = [run for run in runs if run.seed in options.seeds_from()]
         if options.episode:
@@ -213,7 +230,7 @@ class Record:
             changes = [(test, self._add_result(test, attempts, repeated)) for test, attempts, repeated in with_repeated]
         titles: dict[Change, list[str]] = {}
         for test, change in changes:
-            fails_in_other_world = change == "fixed" and self.failing_world(test)
+            fails_in_other_world = change == "fixed" and (self.failing_world(test) or self.open_runs(test, "process"))
             if change and not fails_in_other_world:
                 titles.setdefault(change, []).append(test.grade.title)
         return titles
@@ -251,7 +268,8 @@ class Record:
         if not attempt.failure or not _has_verdict(attempt):
             return
         with self._updating():
-            self._saved.shown = ShownFailure(test.id, attempt.world, attempt.failure.folder)
+            is_race = attempt.failure.finding.server_error == "data race"
+            self._saved.shown = ShownFailure(test.id, attempt.world, attempt.failure.folder, is_race)
             if attempt.world == "sim":
                 self.verdict(test, "sim").add_failed_run(SimRun(attempt.failure.seed, attempt.failure.episode))
 
@@ -260,7 +278,7 @@ class Record:
         """Read the record again before a change, so that the failures of other runs stay. Save it afterwards."""
         self._saved = _read(self._file) or self._saved
         yield
-        if self._file:
+        if self._file and not self._options.out:
             with suppress(OSError):  # for example, the disk is full. The results are still shown
                 _write(self._file, self._saved)
 
@@ -281,6 +299,12 @@ def failing_tests(options: TestOptions) -> set[str]:
             if verdict.failure and world in options.worlds and is_repeated:
                 failing.add(test)
     return failing
+
+
+def tests_with_failed_runs(options: TestOptions) -> set[str]:
+    """Return the ids of the tests that have ever failed in the simulation."""
+    saved = _read(_file_of(options))
+    return {test for test in saved.verdicts if saved.verdict(test, "sim").failed_runs} if saved else set()
 
 
 def latest() -> SavedRecord | None:

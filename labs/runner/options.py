@@ -210,7 +210,7 @@ class TestOptions:
     builds: Path | None = _option("--builds", type=FOLDER, metavar="DIR", hidden=True)
     """The folder for builds. In grading, each submission has its own."""
     watched: bool = _option("--watched", default=False, is_flag=True, hidden=True)
-    """Whether `--watch` has started this run, and offers keys in place of the last screen's commands."""
+    """Whether `--watch` has started this run, and either hides it or offers keys in place of its commands."""
     reference: str | None = _option(
         "--reference",
         type=_BaseLabs(),

@@ -21,7 +21,7 @@ from labs.runner.discovery import warn_once
 from labs.runner.display import Reporter, Terminal
 from labs.runner.graded_item import GradedItem
 from labs.runner.last_screen import Simplifier
-from labs.runner.open_failures import failing_tests
+from labs.runner.open_failures import tests_with_failed_runs
 from labs.runner.options import TestOptions
 from labs.runner.order import in_learning_order
 from labs.runner.parametrization import variants
@@ -214,7 +214,7 @@ def selected(options: TestOptions, search: bool = False) -> list[GradedItem]:
     offered = course.packages if submission is None else packages(course, submission)
     items = select_for(options, search)
     if not search:
-        items += _failing_scenarios(options, items)
+        items += _failed_scenarios(options, items)
     if submission:
         for suite in dict.fromkeys(item.suite for item in items):
             if suite.package not in offered:
@@ -232,11 +232,11 @@ def selected(options: TestOptions, search: bool = False) -> list[GradedItem]:
     return items
 
 
-def _failing_scenarios(options: TestOptions, items: list[GradedItem]) -> list[GradedItem]:
-    """Return the generated scenarios in which a search has found a failure that is still open."""
+def _failed_scenarios(options: TestOptions, items: list[GradedItem]) -> list[GradedItem]:
+    """Return the generated scenarios in which a search has found a failure, so that its program runs again."""
     if options.world != "sim" or options.out:
         return []
-    others = failing_tests(options) - {item.id for item in items}
+    others = tests_with_failed_runs(options) - {item.id for item in items}
     return [item for item in select_for(options, search=True) if item.id in others] if others else []
 
 

@@ -35,8 +35,8 @@ class Room:
 
     @contextmanager
     def keeping(self, lines: list[Text]) -> Iterator[None]:
-        """Keep enough rows free for these lines during the block, unless they would not fit anyway."""
-        kept = self._height(lines) if self.fits(lines) else 0
+        """Keep enough rows free for these lines during the block."""
+        kept = self._height(lines)
         self.rows -= kept
         yield
         self.rows += kept

@@ -1,7 +1,7 @@
 """`lab test --for TIME`: simulate the tests with new seeds, until one fails or the time is over.
 
 The generated scenarios get half of the time. They begin when each ordinary test has had a turn, because a test that
-was written for a bug explains it better. The runs of open failures come before all others.
+was written for a bug explains it better.
 
 After a failure, the same test runs with the same seed once more, as an ordinary `lab test`, which explains the failure.
 """
@@ -163,9 +163,6 @@ class _SeedSearch:
         graded_runs = schedule_runs(quick_first(self._options.course, graded), self._first, sweeps, storms)
         first_program = (self._first - 1) * PROGRAMS_PER_SEED + 1
         programs = {test: count(first_program) for test in self._items if test not in graded}
-        for item in self._items.values():
-            for seed, episode in self._record.runs_to_repeat(item):
-                yield item.job(self._options, [seed], go=self._go[item.suite.package], episode=episode)
         for number in count():
             may_generate = number >= len(graded) - len(sweeps)
             test = next_generated(self._seconds, programs) if may_generate else None
@@ -178,10 +175,11 @@ class _SeedSearch:
             yield item.job(self._options, [seed], go=self._go[item.suite.package])
 
     def open_failure(self) -> list[Text]:
-        """Say so if one of the tests fails in real processes. The search has not found that failure."""
+        """Say so if one of the tests has an open failure, which the search has not found again."""
+        steps = NextSteps(self._options, self._record)
         for item in self._items.values():
-            if self._record.failing_world(item) == "process":
-                return NextSteps(self._options, self._record).open_failure(item, "sim")
+            if lines := steps.open_failure(item, "sim"):
+                return lines
         return []
 
     def summary(self) -> str:

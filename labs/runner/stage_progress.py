@@ -1,4 +1,4 @@
-"""The state of each stage of a lab, in one row such as `stages 1-5 pass   > stage 6: 14 passed, 4 failed   7 fails`.
+"""The state of each stage of a lab, as in `stages 1-5 pass   > stage 6: 14 passed, 4 failed   stage 7 fails`.
 
 The row also has the stages that the run has left out, from the record of earlier runs. If the code has changed since
 then, the row says "before". A stage is missing if nothing in it fails, but some of its tests have never run.
@@ -37,7 +37,7 @@ def _state(test: GradedItem, record: Record, worlds: Collection[str]) -> State:
     verdicts = [record.verdict(test, world) for world in worlds]
     if record.failing_world(test):
         return "fails"
-    if any(verdict.failure for verdict in verdicts):
+    if any(verdict.failure for verdict in verdicts) or record.open_runs(test, "process"):
         return "failed before"
     if all(verdict.passes(record.code(test)) for verdict in verdicts):
         return "passes"
@@ -48,7 +48,7 @@ def rows(lab: Lab, states: dict[int, State], current: int, results: list[TestRes
     """Return the row. `current` is the stage of the failure that is shown, or 0. `results` are those of this run."""
     if not lab.stages:
         return []
-    before = _pieces(states, range(1, current or len(lab.stages) + 1), noun="stage")
+    before = _pieces(states, range(1, current or len(lab.stages) + 1))
     if not current:
         return side_by_side(before, width)
     after = _pieces(states, range(current + 1, len(lab.stages) + 1))
@@ -62,15 +62,15 @@ def rows(lab: Lab, states: dict[int, State], current: int, results: list[TestRes
     return with_title if len(with_title) == len(without_title) else without_title
 
 
-def _pieces(states: dict[int, State], stages: range, noun: str = "") -> list[Text]:
-    """Describe each series of stages that have the same state. The first piece begins with `noun`."""
+def _pieces(states: dict[int, State], stages: range) -> list[Text]:
+    """Describe each series of stages that have the same state. Only the first piece has the word "stage"."""
     pieces: list[Text] = []
     for state, series in groupby(stages, lambda stage: states.get(stage, "unknown")):
         if state == "unknown":
             continue
         first, *rest = series
         words = f"{first}-{rest[-1]} {_PLURALS.get(state, state)}" if rest else f"{first} {state}"
-        if noun and not pieces:
-            words = f"{noun}s {words}" if rest else f"{noun} {words}"
+        if not pieces:
+            words = f"stages {words}" if rest else f"stage {words}"
         pieces.append(Text(words, _STYLES.get(state, "dim")))
     return pieces

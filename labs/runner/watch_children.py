@@ -76,7 +76,7 @@ class TestProcess:
         options = replace(options, targets=targets, keyword=None, json=self._result_file)
         if not run.is_shown:
             shutil.rmtree(self._hidden_folder, ignore_errors=True)
-            options = replace(options, out=self._hidden_folder, first=True, watched=False)
+            options = replace(options, out=self._hidden_folder, first=True, watched=True)
         output = None if run.is_shown else subprocess.DEVNULL
         with defer_interrupt():
             self._process = subprocess.Popen(

@@ -28,8 +28,9 @@ def plan(tests: list[GradedItem], failed: Collection[str]) -> WatchPlan:
         failed = yield WatchRun(current)
         if not failed:
             failed = yield WatchRun(tests)
-            is_done = current[0].stage_name and not any(test.id in failed for test in current)
-            return f"The tests of stage {current[0].position.stage} pass now." if is_done else ""
+            has_stage = current[0].stage_name and not current[0].is_generated
+            is_done = has_stage and not any(test.id in failed for test in current)
+            return f"The selected tests of stage {current[0].position.stage} pass now." if is_done else ""
         earlier = tests[: tests.index(current[0])]
         if not earlier:
             return "Later tests have not run."

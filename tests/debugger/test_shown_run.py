@@ -14,6 +14,7 @@ from labs.runner.selection import select_one
 from labs.scoring.results import Failure
 from labs.simulation.one_run import Outcome
 from labs.support.exit_status import BadUsage
+from labs.traces.findings import Finding
 
 OPTIONS = Options(course=inherited_course(), world="sim")
 TEST = select_one(OPTIONS.course, "viewservice::test_first_backup")
@@ -24,15 +25,23 @@ def fail(tmp_path, monkeypatch):
     """Record a last screen that shows a failure with a simplified run."""
     monkeypatch.setattr(open_failures, "runs_folder", lambda: tmp_path)
 
-    def fail(seed, world="sim"):
+    def fail(seed, world="sim", finding=None):
         attempt = blank_attempt(OPTIONS, TEST, RunVariant(world))
-        attempt.status, attempt.failure = "failed", Failure("wrong", seed, "", str(tmp_path))
+        attempt.status, attempt.failure = (
+            "failed",
+            Failure("wrong", seed, "", str(tmp_path), finding=finding or Finding()),
+        )
         Schedule.of(TEST, 1.0, "wrong", Outcome(seed, "failed")).write(tmp_path / SCHEDULE_FILE)
         record = Record(OPTIONS)
         record.add_results([(TEST, [attempt])])
         record.add_shown(TEST, attempt)
 
     return fail
+
+
+def choose():
+    record, shown = shown_run.latest_failure()
+    return shown_run.choose(shown_run.runs_of(record, shown), shown, TEST, OPTIONS)
 
 
 @pytest.mark.parametrize(
@@ -52,13 +61,18 @@ def test_the_simplest_run_that_still_fails_is_opened(fail, monkeypatch, failing,
     monkeypatch.setattr(shown_run, "run", run)
     fail(184)
     fail(1)
-    chosen = shown_run.still_failing(TEST, shown_run.runs_of(*shown_run.latest_failure(), TEST, OPTIONS), OPTIONS)
+    chosen = choose()
     assert (chosen.seed, "simplified" if chosen.schedule else "whole") == opened
 
 
-def test_without_a_simulated_failure_the_error_says_how_to_get_one(fail):
+def test_without_a_simulated_failure_the_error_says_how_to_get_one(fail, monkeypatch):
+    monkeypatch.setattr(shown_run, "run", lambda *_: Outcome(184, "passed"))
     with pytest.raises(BadUsage, match="no failure"):
         shown_run.latest_failure()
+    fail(184)
     fail(1, "process")
     with pytest.raises(BadUsage, match="--world sim --for"):
-        shown_run.runs_of(*shown_run.latest_failure(), TEST, OPTIONS)
+        choose()
+    fail(1, "process", Finding(server_error="data race"))
+    with pytest.raises(BadUsage, match="data race"):
+        choose()

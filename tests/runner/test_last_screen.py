@@ -75,6 +75,12 @@ def test_the_scores_give_way_only_if_the_whole_story_then_fits(show):
     ]
 
 
+def test_a_long_message_comes_before_the_scores_also_if_the_story_does_not_fit(show):
+    steps = [f"step {number};" for number in range(20)]
+    visible = show("lab1", in_stages(6), {"message": "\n".join(steps), "story": story(9)})
+    assert all(step in visible for step in steps)
+
+
 def test_a_story_that_is_too_long_keeps_its_end_and_says_so(show):
     visible = show("lab1", in_stages(6), {"story": story(40), "rules": RULES, "catches": "a guess"})
     (left_out,) = re.findall(r"(\d+) earlier rows", visible)
@@ -130,6 +136,13 @@ def test_a_stage_with_an_open_failure_is_not_said_to_pass(show):
     visible = show("lab1::stage1", world="process")
     assert "Still open" in visible
     assert "passes" not in visible
+
+
+def test_a_known_data_race_stays_open_in_runs_without_the_detector(show):
+    show("lab1::stage1", in_stages(1), world="process", submission=GO, race=True)
+    visible = show("lab1::stage1", submission=GO)
+    assert "Still open" in visible
+    assert "--race" in visible
 
 
 @pytest.mark.parametrize("chosen", [{}, {"sandbox": True}])

@@ -10,6 +10,7 @@ from labs.runner import lower_services, open_failures
 from labs.runner.lower_services import LowerServices
 from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions as Options
+from labs.runner.order import in_learning_order
 from labs.runner.selection import select
 from labs.scoring.results import Failure
 from labs.traces.findings import Finding, UnwrittenCode
@@ -29,13 +30,14 @@ def _own_record(tmp_path, monkeypatch):
 
 
 def below(suite, results=(), is_hang=False, **chosen):
-    """Return the services below a suite, after the tests of the targets in `results` have passed or failed."""
+    """Return the services below the last test of a target. `results` has a failure or None for other targets."""
     options = Options(course=COURSE, **chosen)
     record = Record(options)
     for target, failure in dict(results).items():
         for test in select(COURSE, [target]):
             record.add_first_seed(test, failure)
-    return LowerServices(options, SUITES[suite], is_hang, record)
+    failed = in_learning_order(COURSE, select(COURSE, [suite]))[-1]
+    return LowerServices(options, failed, (HANG if is_hang else WRONG).finding, record)
 
 
 def names(suites):
@@ -59,6 +61,7 @@ def test_the_lowest_failure_is_named():
         ("paxos::No decision if partitioned", HANG, True, True),
         ("paxos::No decision if partitioned", HANG, False, False),
         ("paxos::test_own_vote", WRONG, False, False),
+        ("paxos::Forgetting", WRONG, False, False),
     ],
 )
 def test_a_possible_cause_is_a_basic_test_whose_symptom_fits(test, failure, is_hang, may_be_the_cause):
@@ -68,6 +71,11 @@ def test_a_possible_cause_is_a_basic_test_whose_symptom_fits(test, failure, is_h
 def test_a_possible_cause_comes_before_a_lower_failure_that_is_none():
     lower = below("shardkv", {"paxos::test_own_vote": WRONG, "shardmaster::test_move": WRONG})
     assert lower.failure().test.suite.name == "shardmaster"
+
+
+def test_later_stages_of_the_same_lab_are_not_due_yet():
+    lower = below("lab2::stage6", {f"lab2::stage{number}": None for number in range(1, 6)} | {"lab2::stage9": WRONG})
+    assert (lower.not_passed(), lower.failure()) == ([], None)
 
 
 def test_a_service_that_has_passed_or_was_never_begun_is_not_mentioned():

@@ -158,12 +158,20 @@ def test_if_an_episode_is_no_longer_triggered_its_whole_seed_runs(student):
     assert student.test(Solution(has_episodes=False)) == ("passed", "fixed")
 
 
-def test_going_back_to_code_that_has_failed_repeats_its_seed(student):
+def test_a_bug_that_comes_back_is_found_with_its_old_seed(student):
     student.test(failing(184), seed=184)
     assert student.test(Solution()) == ("passed", "fixed")
+    assert student.test(failing(184, error="edited"), out=Path("hidden"), watched=True)[0] == "failed"
+    assert student.test(Solution()) == ("passed",)
+    assert student.test(failing(184, error="edited"))[0] == "failed"
+
+
+def test_only_a_few_closed_runs_are_repeated_and_seed_1_makes_room_first(student):
+    for seed in (101, 102, 103, 104, 1):
+        student.test(failing(seed), seed=seed)
+        student.test(Solution())
     student.test()
-    assert SimRun(184) not in dict(student.simulated)
-    assert student.test(failing(184))[0] == "failed"
+    assert {run.seed for run, _ in student.simulated if run.seed > 100} == {102, 103, 104}
 
 
 def test_a_flaky_test_is_not_fixed_until_the_code_changes(student):
@@ -178,8 +186,15 @@ def test_a_flaky_test_is_not_fixed_until_the_code_changes(student):
 def test_a_test_that_fails_in_the_simulation_is_not_fixed_in_real_processes(student):
     student.test(world="process", fails=True)
     student.test(failing(2))
-    assert student.test(world="process") == ("passed",)
+    assert student.test(failing(2, error="edited"), world="process") == ("passed",)
     assert "seed 2" in student.advice()
+
+
+def test_real_processes_settle_an_old_failure_with_the_first_seed(student):
+    student.test(failing(1))
+    student.test(world="process", fails=True)
+    assert student.test(Solution(), world="process") == ("passed", "fixed")
+    assert not student.advice()
 
 
 def test_a_failure_from_another_terminal_is_neither_lost_nor_closed(student):
@@ -205,12 +220,11 @@ def test_a_watch_begins_with_the_failures_that_it_repeats(student):
     assert not failing_tests(Options(course=COURSE, world="process"))
 
 
-def test_a_generated_scenario_is_selected_while_its_failure_is_open(student):
+def test_a_generated_scenario_that_has_failed_joins_its_suite(student):
     options = Options(("pbservice",), course=COURSE, world="sim")
+    assert GENERATED not in run_suites.selected(options)
     student.test(failing(5), test=GENERATED, seed=5)
     assert GENERATED in run_suites.selected(options)
-    student.test(Solution(), test=GENERATED)
-    assert GENERATED not in run_suites.selected(options)
 
 
 def test_a_damaged_record_is_an_empty_one_and_old_records_go(student, monkeypatch):
@@ -252,7 +266,7 @@ class Debugging(RuleBasedStateMachine):
         super().__init__()
         self.scratch, self.patch = TemporaryDirectory(), pytest.MonkeyPatch()
         self.student = Student(Path(self.scratch.name), self.patch)
-        self.failed_solutions, self.failed_runs, self.open_runs = set(), set(), set()
+        self.failed_solutions, self.open_runs = set(), set()
 
     def teardown(self):
         self.patch.undo()
@@ -274,14 +288,12 @@ class Debugging(RuleBasedStateMachine):
         for run, outcome in self.student.simulated:
             if outcome.is_wrong:
                 self.open_runs.add(SimRun(outcome.seed, outcome.episode))
-                self.failed_runs |= self.open_runs
             else:
                 self.open_runs.discard(run)
         self.check(result)
         assert not must_fail or result[0] == "failed"
         if "fixed" in result:
             assert not self.open_runs
-            assert seeds or episode or not self.failed_runs & solution.failing
 
     def check(self, result):
         if result[0] == "failed":
