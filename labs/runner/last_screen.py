@@ -160,8 +160,8 @@ class LastScreen:
     def _show_failure(self, attempt: Attempt) -> None:
         console, failure = self._console, attempt.failure
         assert failure
-        if self._lower_cause:  # the hint and the rules are about the upper service, which may be correct
-            failure = replace(failure, catches="", rules=[])
+        if self._lower_cause:  # the hint blames the upper service, which may be correct
+            failure = replace(failure, catches="")
         head = [*self._status(), Text(), *self._title(attempt)]
         if line := unimplemented_headline(failure.finding.unwritten, self._options.submission):
             where = self._unfinished_before(attempt) or self._steps.unwritten_below(self._item(attempt), failure)

@@ -7,8 +7,8 @@ failure is called a possible *cause* only if both of these hold. Any other is ju
 
 * The test is basic: the service's first one, or one of its first stages without a plus in its part. The others are
   about rare situations, speed and memory.
-* Its symptom can explain the upper one. A Paxos that hangs makes a service hang, but never gives it a wrong answer.
-  And an endless loop needs no explanation, because its failure shows its line.
+* Its symptom can explain the upper one. A wrong Paxos can give a service a wrong value or a timeout, and one that hangs
+  only a timeout. Other failures, such as an endless loop or too many calls, show their own cause.
 """
 
 import time
@@ -84,7 +84,10 @@ class LowerServices:
         return test.position.stage in stages[:FIRST_STAGES]
 
     def _can_explain(self, lower: Verdict) -> bool:
-        return not self._finding.subject.is_busy and (self._finding.symptom == "hang" or not lower.is_hang)
+        upper = self._finding
+        if upper.symptom == "hang":
+            return not upper.subject.is_busy
+        return upper.symptom == "wrong" and bool(upper.subject.values or upper.proof) and not lower.is_hang
 
     def not_passed(self) -> list[Suite]:
         """Return the services that have not passed all their tests with the current code."""

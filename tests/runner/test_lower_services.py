@@ -13,13 +13,15 @@ from labs.runner.options import TestOptions as Options
 from labs.runner.order import in_learning_order
 from labs.runner.selection import select
 from labs.scoring.results import Failure
+from labs.traces.events import Subject
 from labs.traces.findings import Finding, UnwrittenCode
 from tests.commands import ROOT, lab, planted
 from tests.stages.solutions import course_of, write_solution
 
 COURSE = inherited_course()
 SUITES = {suite.name: suite for suite in COURSE.suites}
-WRONG = Failure("wrong", 1, "", "")
+WRONG = Failure("wrong", 1, "", "", finding=Finding(symptom="wrong", subject=Subject(values=("a", "b"))))
+TOO_MANY_CALLS = Failure("too many calls", 1, "", "", finding=Finding(symptom="wrong"))
 HANG = Failure("no answer", 1, "", "", finding=Finding(symptom="hang"))
 UNWRITTEN = Failure("", 1, "", "", finding=Finding(unwritten=UnwrittenCode("it", "a.py")))
 
@@ -29,7 +31,7 @@ def _own_record(tmp_path, monkeypatch):
     monkeypatch.setattr(open_failures, "runs_folder", lambda: tmp_path / "runs")
 
 
-def below(suite, results=(), is_hang=False, **chosen):
+def below(suite, results=(), upper=WRONG, **chosen):
     """Return the services below the last test of a target. `results` has a failure or None for other targets."""
     options = Options(course=COURSE, **chosen)
     record = Record(options)
@@ -37,7 +39,7 @@ def below(suite, results=(), is_hang=False, **chosen):
         for test in select(COURSE, [target]):
             record.add_first_seed(test, failure)
     failed = in_learning_order(COURSE, select(COURSE, [suite]))[-1]
-    return LowerServices(options, failed, (HANG if is_hang else WRONG).finding, record)
+    return LowerServices(options, failed, upper.finding, record)
 
 
 def names(suites):
@@ -55,17 +57,18 @@ def test_the_lowest_failure_is_named():
 
 
 @pytest.mark.parametrize(
-    ("test", "failure", "is_hang", "may_be_the_cause"),
+    ("test", "failure", "upper", "may_be_the_cause"),
     [
-        ("paxos::No decision if partitioned", WRONG, False, True),
-        ("paxos::No decision if partitioned", HANG, True, True),
-        ("paxos::No decision if partitioned", HANG, False, False),
-        ("paxos::test_own_vote", WRONG, False, False),
-        ("paxos::Forgetting", WRONG, False, False),
+        ("paxos::No decision if partitioned", WRONG, WRONG, True),
+        ("paxos::No decision if partitioned", WRONG, TOO_MANY_CALLS, False),
+        ("paxos::No decision if partitioned", HANG, HANG, True),
+        ("paxos::No decision if partitioned", HANG, WRONG, False),
+        ("paxos::test_own_vote", WRONG, WRONG, False),
+        ("paxos::Forgetting", WRONG, WRONG, False),
     ],
 )
-def test_a_possible_cause_is_a_basic_test_whose_symptom_fits(test, failure, is_hang, may_be_the_cause):
-    assert below("kvpaxos", {test: failure}, is_hang).failure().may_be_the_cause == may_be_the_cause
+def test_a_possible_cause_is_a_basic_test_whose_symptom_fits(test, failure, upper, may_be_the_cause):
+    assert below("kvpaxos", {test: failure}, upper).failure().may_be_the_cause == may_be_the_cause
 
 
 def test_a_possible_cause_comes_before_a_lower_failure_that_is_none():
@@ -110,6 +113,6 @@ def test_the_screen_names_the_lower_service_and_the_results_do_not(tmp_path):
     words = "test", "pbservice::test_data_survives_the_primary", "--world=sim", "--seed=1", "--json=result.json"
     done = lab(*words, "--submission=mine", "--out=run", folder=tmp_path, status=1)
     assert "The cause may be in viewservice" in done.stdout
-    assert "Rule B" not in done.stdout
+    assert "Hint:" not in done.stdout
     assert "test viewservice --submission mine --world sim\n" in done.stdout
     assert [test["suite"] for test in json.loads((tmp_path / "result.json").read_text())["tests"]] == ["pbservice"]
