@@ -18,6 +18,7 @@ from itertools import zip_longest
 from typing import Final, NamedTuple
 
 from labs.building import BuildFailed, NotBuilt
+from labs.course import lab_files
 from labs.course.manifest import Suite
 from labs.course.submission import commands, packages
 from labs.go.simulated_program import GoProgram
@@ -57,13 +58,11 @@ class LowerServices:
         self._tests: dict[Suite, list[GradedItem]] = {}
         """The tests of each lower service in learning order, the lowest service first."""
         course = options.course
-        own = packages(course, options.submission) if options.submission else course.packages
-        for lower in course.suites_below(failed.suite):
-            if lower.package in own:  # otherwise the reference solution stands in for it
-                with suppress(BadUsage):  # the course has none of its tests
-                    tests = in_learning_order(course, select(course, [lower.name], original=options.original))
-                    if due := [test for test in tests if not _comes_after(test, failed)]:
-                        self._tests[lower] = due
+        for lower in _own_services_below(options, failed.suite):
+            with suppress(BadUsage):  # the course has none of its tests
+                tests = in_learning_order(course, select(course, [lower.name], original=options.original))
+                if due := [test for test in tests if not _comes_after(test, failed)]:
+                    self._tests[lower] = due
 
     def failure(self) -> LowerFailure | None:
         """Return the first known failure of the lowest service that has one. A possible cause comes before others."""
@@ -96,8 +95,7 @@ class LowerServices:
     def _written(self) -> dict[Suite, list[GradedItem]]:
         """Return the tests, without those that reach unwritten code, and without services that are not begun.
 
-        Such code is not the cause, because the upper service would have stopped there, too. A solution of the original
-        course, for example, has no `paxosrsm`.
+        Such code is not the cause, because the upper service would have stopped there, too.
         """
         return {
             suite: [test for test in tests if not self._is_unwritten(test)]
@@ -162,6 +160,24 @@ class LowerServices:
             return False
         command = commands(options.course, options.submission).get(suite.package) if options.submission else None
         return command is None or (bool(command.kit) and "sim" in options.worlds)
+
+
+def _own_services_below(options: TestOptions, upper: Suite) -> list[Suite]:
+    """Return the lower services that the submission has.
+
+    The reference solution stands in for a missing lab. And a solution of the original course has a folder for each of
+    its services, but none for `paxosrsm`.
+    """
+    course, submission = options.course, options.submission
+    below = course.suites_below(upper)
+    if submission is None or not below:
+        return below
+    sources = lab_files.sources(course, submission, upper.package)
+    names = {part for file in sources for part in file.with_suffix("").parts}
+    if upper.name in names:
+        below = [lower for lower in below if lower.name in names]
+    own_packages = packages(course, submission)
+    return [lower for lower in below if lower.package in own_packages]
 
 
 def _comes_after(test: GradedItem, other: GradedItem) -> bool:

@@ -85,7 +85,7 @@ def _waiting(run: TraceIndex, index: int, operation: str, wanted: Sequence[str])
     if asked.kind == "call":
         if asked.id in run.answered_at:
             return f"the test fails; the last operation of {asked.src} was {operation}"
-        if not run.focus.is_hang:  # for example, the clerk has refused the operation
+        if not run.is_long_after(run.focus.end, asked):  # for example, the clerk has refused the operation
             return f"the test fails during {asked.src}'s {operation}"
         return f"the test fails; {asked.src} has waited for {operation} since {asked.t:.4f} s"
     if run.by_id[asked.id].reply:

@@ -92,6 +92,11 @@ def test_the_given_lab_2_is_not_the_students_concern(tmp_path):
     assert names(below("shardkv", submission=tmp_path / "mine").not_passed()) == ["shardmaster"]
 
 
+def test_a_service_that_the_solution_does_without_is_not_below(tmp_path):
+    shutil.copytree(ROOT / "tests/go/solution", tmp_path / "mine", ignore=shutil.ignore_patterns("paxosrsm"))
+    assert names(below("shardkv", submission=tmp_path / "mine").not_passed()) == ["paxos", "shardmaster"]
+
+
 def test_code_for_the_sandbox_is_never_simulated():
     below("pbservice", sandbox=True).simulate_first_stages(pytest.fail)
 
