@@ -305,7 +305,7 @@ async def test_first_view_waits_too(cluster: Cluster) -> None:
     """The very first view waits for its acknowledgement, too.
 
     pb-1 becomes primary of view 1 and dies before it sends Ping(1), while pb-2 is idle. View 1 must then stay forever.
-    Catches: a view server that treats view 1 differently from the others.
+    Looks for: a view server that treats view 1 differently from the others.
     """
 
     async def scenario(players: Players) -> None:
@@ -323,8 +323,8 @@ async def test_old_number_is_no_acknowledgement(cluster: Cluster) -> None:
     """Only the primary's Ping with the current number acknowledges a view.
 
     The primary keeps pinging the previous view's number, and its backup dies: the view must stay. Once the primary
-    pings the current number, the dead backup must leave the view. Catches: a view server that accepts any Ping by the
-    primary as an acknowledgement.
+    pings the current number, the dead backup must leave the view. Looks for: a view server that accepts any Ping by
+    the primary as an acknowledgement.
     """
 
     async def scenario(players: Players) -> None:
