@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from rich.console import Console
 from rich.text import Text
 
+from labs.course.manifest import Suite
 from labs.runner import failure_text, points_summary, stage_progress
 from labs.runner.graded_item import GradedItem
 from labs.runner.lower_services import LowerFailure, LowerServices
@@ -81,7 +82,8 @@ class LastScreen:
         self._failed = failures_in_order(run.attempts)
         self._changes = record.add_results((self._item(attempts[0]), attempts) for attempts in by_test(run.attempts))
         self._is_simplified = False
-        self._lower: LowerServices | None = None
+        self._lower_failure: LowerFailure | None = None
+        self._lower_not_passed: list[Suite] = []
         first = self._failed[0].failure if self._failed else None
         self._failure_folder = Path(first.folder) if first else run.folder
         """The folder of the shown failure's original run. A simpler run is in a subfolder."""
@@ -130,13 +132,14 @@ class LastScreen:
         is_explained = failure.finding.server_error or failure.cause in ("not loaded", "not built", "crash")
         if attempt.status != "failed" or is_explained or self._options.is_grading:
             return
-        self._lower = LowerServices(self._options, self._item(attempt), failure.finding, self._record)
+        lower = LowerServices(self._options, self._item(attempt), failure.finding, self._record)
         if not self._run.interrupted:
-            self._lower.simulate_first_stages(progress)
+            lower.simulate_first_stages(progress)
+        self._lower_failure, self._lower_not_passed = lower.failure(), lower.not_passed()
 
     @property
     def _lower_cause(self) -> LowerFailure | None:
-        failure = self._lower.failure() if self._lower else None
+        failure = self._lower_failure
         return failure if failure and failure.may_be_the_cause else None
 
     def _item(self, attempt: Attempt) -> GradedItem:
@@ -227,9 +230,11 @@ class LastScreen:
         return lines
 
     def _lower_note(self, attempt: Attempt) -> list[Text]:
-        if not self._lower or self._lower_cause or self._unfinished_before(attempt):
+        if self._lower_cause or self._unfinished_before(attempt):
             return []
-        return self._steps.lower_note(self._lower, attempt.suite, self._console.width)
+        if self._lower_failure:
+            return self._steps.lower_aside(self._lower_failure, self._console.width)
+        return self._steps.lower_untested(self._lower_not_passed, attempt.suite)
 
     def _unfinished_before(self, failed: Attempt) -> list[Text]:
         """If a run in real processes was stopped before an earlier stage had finished, lead to that stage."""

@@ -61,6 +61,7 @@ class LowerServices:
         for lower in _own_services_below(options, failed.suite):
             with suppress(BadUsage):  # the course has none of its tests
                 tests = in_learning_order(course, select(course, [lower.name], original=options.original))
+                tests = [test for test in tests if test.suite == lower]  # a lab may have the name of its first suite
                 if due := [test for test in tests if not _comes_after(test, failed)]:
                     self._tests[lower] = due
 

@@ -11,9 +11,10 @@ from typing import Final
 
 from rich.text import Text
 
+from labs.course.manifest import Suite
 from labs.course.submission import SubmissionCommand, commands
 from labs.runner.graded_item import GradedItem
-from labs.runner.lower_services import LowerFailure, LowerServices
+from labs.runner.lower_services import LowerFailure
 from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions
 from labs.scoring.results import SEED_SEARCH_HINT, Failure
@@ -68,16 +69,19 @@ class NextSteps:
         rows = textwrap.wrap(summary, width, initial_indent="  ", subsequent_indent="  ", max_lines=2, placeholder=" …")
         return [heading, *map(Text, rows), Text(f"test    {self._test_command([name], failure.world)}", "bold")]
 
-    def lower_note(self, lower: LowerServices, upper: str, width: int) -> list[Text]:
-        """If the services below the suite `upper` have not passed, say so, and give their command."""
-        if failure := lower.failure():
-            names, world = [failure.test.suite.name], str(failure.world)
-            note = Text(f"Perhaps unrelated: {names[0]} fails, too: {failure.test.grade.title}", "yellow")
-            note.truncate(width, overflow="ellipsis")
-        else:
-            names, world = [suite.name for suite in lower.not_passed()], self._options.world
-            note = Text(f"The services below {upper} are not fully tested with this code:", "yellow")
-        return [note, Text(f"test    {self._test_command(names, world)}")] if names else []
+    def lower_aside(self, failure: LowerFailure, width: int) -> list[Text]:
+        """Mention a failure of a lower service that is unlikely to be the cause."""
+        name = failure.test.suite.name
+        note = Text(f"Perhaps unrelated: {name} fails, too: {failure.test.grade.title}", "yellow")
+        note.truncate(width, overflow="ellipsis")
+        return [note, Text(f"test    {self._test_command([name], failure.world)}")]
+
+    def lower_untested(self, suites: Sequence[Suite], upper: str) -> list[Text]:
+        """Give the command for these services below the suite `upper`, if there are any."""
+        if not suites:
+            return []
+        note = Text(f"The services below {upper} are not fully tested with this code:", "yellow")
+        return [note, Text(f"test    {self._test_command([suite.name for suite in suites], self._options.world)}")]
 
     def unwritten_below(self, test: GradedItem, failure: Failure) -> list[Text]:
         """If a test has reached unwritten code in the folder of a lower service, lead to that service."""

@@ -97,6 +97,11 @@ def test_a_service_that_the_solution_does_without_is_not_below(tmp_path):
     assert names(below("shardkv", submission=tmp_path / "mine").not_passed()) == ["paxos", "shardmaster"]
 
 
+def test_a_lower_suite_with_the_name_of_its_lab_has_only_its_own_tests():
+    (first, *_) = select(COURSE, ["kvraft"])
+    assert below("kvraft", {first.key: WRONG}).failure() is None
+
+
 def test_code_for_the_sandbox_is_never_simulated():
     below("pbservice", sandbox=True).simulate_first_stages(pytest.fail)
 
