@@ -8,7 +8,8 @@ failure is called a possible *cause* only if both of these hold. Any other is ju
 * The test is basic: the service's first one, or one of its first stages without a plus in its part. The others are
   about rare situations, speed and memory.
 * Its symptom can explain the upper one. A wrong Paxos can give a service a wrong value or a timeout, and one that hangs
-  only a timeout. Other failures, such as an endless loop or too many calls, show their own cause.
+  only a timeout. Other failures, such as an endless loop or too many calls, show their own cause, unless they break a
+  rule of the lower test. For example, the tests of the sharded store check that the master divides the shards evenly.
 """
 
 import time
@@ -53,6 +54,7 @@ class LowerServices:
 
     def __init__(self, options: TestOptions, failed: GradedItem, finding: Finding, record: Record) -> None:
         self._options = options
+        self._lab = failed.suite.lab
         self._finding = finding
         self._record = record
         self._tests: dict[Suite, list[GradedItem]] = {}
@@ -72,7 +74,7 @@ class LowerServices:
             for test in tests:
                 if world := self._record.failing_world(test):
                     verdict = self._record.verdict(test, world)
-                    may_be_the_cause = self._is_basic(test) and self._can_explain(verdict)
+                    may_be_the_cause = self._is_basic(test) and self._can_explain(test, verdict)
                     failures.append(LowerFailure(test, world, verdict.headline, may_be_the_cause))
         return min(failures, key=lambda failure: not failure.may_be_the_cause, default=None)
 
@@ -83,8 +85,10 @@ class LowerServices:
         stages = sorted({other.position.stage for other in self._tests[test.suite]})
         return test.position.stage in stages[:FIRST_STAGES]
 
-    def _can_explain(self, lower: Verdict) -> bool:
+    def _can_explain(self, test: GradedItem, lower: Verdict) -> bool:
         upper = self._finding
+        if test.suite.lab == self._lab and upper.subject.rules and upper.subject.rules[0] in test.grade.rules:
+            return True
         if upper.symptom == "hang":
             return not upper.subject.is_busy
         return upper.symptom == "wrong" and bool(upper.subject.values or upper.proof) and not lower.is_hang

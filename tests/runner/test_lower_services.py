@@ -71,6 +71,20 @@ def test_a_possible_cause_is_a_basic_test_whose_symptom_fits(test, failure, uppe
     assert below("kvpaxos", {test: failure}, upper).failure().may_be_the_cause == may_be_the_cause
 
 
+@pytest.mark.parametrize(
+    ("test", "rules", "may_be_the_cause"),
+    [
+        ("shardmaster::Basic leave/join", ("A3",), True),
+        ("shardmaster::Basic leave/join", ("B9", "A3"), False),
+        ("paxos::No decision if partitioned", ("A8",), False),  # lab 2's A8 is another rule
+    ],
+)
+def test_a_check_of_the_lower_tests_own_rule_has_its_cause_there(test, rules, may_be_the_cause):
+    assert set(rules) & set(select(COURSE, [test])[0].grade.rules)
+    upper = Failure("uneven", 1, "", "", finding=Finding(symptom="wrong", subject=Subject(rules=rules)))
+    assert below("shardkv", {test: WRONG}, upper).failure().may_be_the_cause == may_be_the_cause
+
+
 def test_a_possible_cause_comes_before_a_lower_failure_that_is_none():
     lower = below("shardkv", {"paxos::test_own_vote": WRONG, "shardmaster::test_move": WRONG})
     assert lower.failure().test.suite.name == "shardmaster"
