@@ -40,10 +40,10 @@ class NextSteps:
 
     def tools(self, failure: Failure, folder: Path) -> dict[str, str]:
         """Return the commands for the diagram and the debugger, by their labels. `folder` is that of the run."""
-        if self._options.out:  # the plain commands would take the latest run in `runs`
-            show, debug = f"{command()} show {shlex.quote(display_path(folder))}", failure.debug
-        else:
+        if self._record.is_saved:
             show, debug = f"{command()} show", f"{command()} debug"
+        else:  # the plain commands would take another run
+            show, debug = f"{command()} show {shlex.quote(display_path(folder))}", failure.debug
         return {"diagram": show, "debug": debug} if failure.debug else {"diagram": show}
 
     def searches(self, test: GradedItem, failure: Failure, world: str) -> list[Text]:

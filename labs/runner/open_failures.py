@@ -177,6 +177,8 @@ class Record:
         """`tests` are about to run. Their code is read now, because the user may edit it while they run."""
         self._options = options
         self._file = None if options.out and not options.watched else _file_of(options)
+        self.is_saved = not options.out
+        """Whether the file has this run's results, so that plain `lab debug` finds its failure."""
         self._versions = CodeVersions(options.course, options.submission)
         submission = os.path.abspath(options.submission) if options.submission else ""
         self._saved = _read(self._file) or SavedRecord(str(options.course.file or ""), submission, options.patience)
@@ -279,8 +281,10 @@ class Record:
         self._saved = _read(self._file) or self._saved
         yield
         if self._file and not self._options.out:
-            with suppress(OSError):  # for example, the disk is full. The results are still shown
+            try:
                 _write(self._file, self._saved)
+            except OSError:  # for example, the disk is full. The results are still shown
+                self.is_saved = False
 
 
 def _has_verdict(attempt: Attempt) -> bool:

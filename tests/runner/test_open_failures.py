@@ -237,6 +237,15 @@ def test_a_damaged_record_is_an_empty_one_and_old_records_go(student, monkeypatc
     assert student.test() == ("failed",)
 
 
+@pytest.mark.parametrize(("can_save", "ending"), [(True, "lab debug"), (False, "--seed 1")])
+def test_plain_debug_is_offered_only_if_the_record_has_the_failure(student, can_save, ending):
+    if not can_save:
+        (student.folder / open_failures.RECORDS_FOLDER).touch()
+    student.test(failing(1))
+    tools = NextSteps(Options(course=COURSE), student.record).tools(student.attempt.failure, student.folder)
+    assert tools["debug"].endswith(ending)
+
+
 def test_an_edit_changes_the_version_of_its_service_and_of_those_above(tmp_path):
     planted("lab1_pbservice", "Gets do not ask the backup", tmp_path)
     tests = select(COURSE, ["viewservice"])[0], SWEEP
