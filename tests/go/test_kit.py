@@ -32,7 +32,7 @@ from common.protocol import (
 from labs import building
 from labs.archives.pack import pack
 from labs.building import BuildFailed, build_submission
-from labs.cluster import hang_report
+from labs.cluster import hang_report, log_warnings
 from labs.course import read_course
 from labs.course.submission import commands
 from labs.go import go_build, go_submission
@@ -217,6 +217,17 @@ async def test_a_stuck_server_shows_its_goroutines_and_warnings_and_goes_on(toy,
         assert said.count("arrive as zero: paxos.TellArgs (hops).") == cluster.log("a").count("hops") == 1
         assert await cluster.call("a", Status(0)) == Decided("told")
         assert not (await cluster.snapshot("a")).tasks, "graded tests would take it for Python, and ask for more"
+
+
+@pytest.mark.anyio
+@pytest.mark.slow
+async def test_a_request_that_cannot_be_sent_is_one_warning_although_the_solution_prints_nothing(toy, tmp_path):
+    async with peers(toy, tmp_path) as cluster:
+        for seq in range(2):
+            await tell(cluster, "unregistered", seq)
+        warning = "a message cannot be sent: type not registered for interface: paxos.Unregistered."
+        assert cluster.log("a").count(warning) == 1
+        assert f"Warning: {warning}" in log_warnings.describe([cluster.log("a")])
 
 
 @pytest.mark.anyio

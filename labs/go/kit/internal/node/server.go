@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log"
 	"net"
 	"reflect"
 	"sort"
@@ -110,8 +109,8 @@ const BadReply = "rpc: cannot send the reply: "
 func flattenReply(reply any, rules wire.Rules) (any, error) {
 	plain, err := rules.Flatten(reply)
 	if err != nil {
+		wire.WarnUnsendable(err)
 		err = errors.New(BadReply + err.Error())
-		log.Print(err) // many callers just try again
 	}
 	return plain, err
 }

@@ -7,7 +7,14 @@ import (
 	"sync"
 )
 
-var warned sync.Map // the set of the pairs of a struct and a field's name
+var warned sync.Map // the set of the errors' texts, and of the pairs of a struct and a field's name
+
+// WarnUnsendable writes to the log, once, why a request or reply cannot be sent. Many callers just try again.
+func WarnUnsendable(reason error) {
+	if _, again := warned.LoadOrStore(reason.Error(), true); !again {
+		fmt.Fprintf(os.Stderr, "lab warning: a message cannot be sent: %v\n", reason)
+	}
+}
 
 // warnUnsent writes to the log, once, that a field is left out of messages. A test that fails shows the line.
 // It does not look at the value: another goroutine may be changing it, which is no race with gob.

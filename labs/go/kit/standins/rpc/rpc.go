@@ -38,6 +38,9 @@ func checkType(t reflect.Type) error {
 // flatten returns the plain value of args. If there is none, the real gob words the error.
 func flatten(args any) (any, error) {
 	plain, err := rules.Flatten(args)
+	if err != nil {
+		wire.WarnUnsendable(err)
+	}
 	if err != nil && err != wire.ErrTooDeep { // gob would follow a cycle until the stack overflows
 		if reason := gob.NewEncoder(io.Discard).Encode(args); reason != nil {
 			err = reason
