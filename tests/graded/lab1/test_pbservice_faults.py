@@ -620,7 +620,8 @@ async def expect_to_stay(service: Service, part: str, silent: bool) -> None:
         raise Inconclusive(
             f"{name} seemed dead, but the machine was busy: the test's own waits were {min(lateness):.3f} s too long"
         )
-    with about_view(after), about(servers=[name], answers=[after, before]):
+    rules = "B12 A1" if silent else "A1"  # only a Ping without a reply needs a timeout
+    with about_view(after), about(servers=[name], answers=[after, before], rules=rules):
         expect_equal("GetView()", after, before, f"the Pings of {name} were lost for less than two intervals")
 
 

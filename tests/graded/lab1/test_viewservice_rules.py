@@ -310,7 +310,7 @@ async def test_first_view_waits_too(cluster: Cluster) -> None:
 
     async def scenario(players: Players) -> None:
         view = await players.rounds({"pb-1": 0}, lambda view: view.primary == "pb-1")
-        expect_view(view, View(1, "pb-1", ""), "the first server to ping becomes primary of view 1")
+        expect_view(view, View(1, "pb-1", ""), "pb-1 was the first to ping, and has only ever sent Ping(0)")
         players.silence("pb-1")
         after = await players.rounds({"pb-2": 0}, differs(view), count=QUIET_ROUNDS)
         expect_view(after, view, "pb-1 died before it sent Ping(1), so view 1 must stay")

@@ -368,9 +368,14 @@ class Peers:
             await self.propose(number, mine, f"{mine} by {name}")
             what = f"{name} to report instance {mine} as decided"
             with about_change(number):
-                await self.cluster.until(
-                    lambda: self.knowing(mine, [name]), DECIDE_WITHIN, what, every=0.002, back_off=True
-                )
+                try:
+                    await self.cluster.until(
+                        lambda: self.knowing(mine, [name]), DECIDE_WITHIN, what, every=0.002, back_off=True
+                    )
+                except NotInTime:
+                    has_hanging_call = any(message.src == name for message in self.cluster.all_held())
+                    with self._breach(rules="A13 A5 A9") if has_hanging_call else about():
+                        raise
             seq = max(seq, mine + 1)
 
         async def check(number: int, hint: str) -> None:
