@@ -8,8 +8,9 @@ failure is called a possible *cause* only if both of these hold. Any other is ju
 * The test is basic: the service's first one, or one of its first stages without a plus in its part. The others are
   about rare situations, speed and memory.
 * Its symptom can explain the upper one. A wrong Paxos can give a service a wrong value or a timeout, and one that hangs
-  only a timeout. Other failures, such as an endless loop or too many calls, show their own cause, unless they break a
-  rule of the lower test. For example, the tests of the sharded store check that the master divides the shards evenly.
+  only a timeout. One that crashes would have crashed there, too. Other upper failures, such as an endless loop or too
+  many calls, show their own cause, unless they break a rule of the lower test. For example, the tests of the sharded
+  store check that the master divides the shards evenly.
 """
 
 import time
@@ -54,7 +55,7 @@ class LowerServices:
 
     def __init__(self, options: TestOptions, failed: GradedItem, finding: Finding, record: Record) -> None:
         self._options = options
-        self._lab = failed.suite.lab
+        self._failed = failed
         self._finding = finding
         self._record = record
         self._tests: dict[Suite, list[GradedItem]] = {}
@@ -87,11 +88,19 @@ class LowerServices:
 
     def _can_explain(self, test: GradedItem, lower: Verdict) -> bool:
         upper = self._finding
-        if test.suite.lab == self._lab and upper.subject.rules and upper.subject.rules[0] in test.grade.rules:
+        if lower.symptom == "stop":
+            return False
+        if self._breaks_rule_of(test):
             return True
         if upper.symptom == "hang":
             return not upper.subject.is_busy
-        return upper.symptom == "wrong" and bool(upper.subject.values or upper.proof) and not lower.is_hang
+        return upper.symptom == "wrong" and bool(upper.subject.values or upper.proof) and lower.symptom != "hang"
+
+    def _breaks_rule_of(self, lower: GradedItem) -> bool:
+        """Whether the failed check is mainly about a rule of this test, and its own test is not about that rule."""
+        rules, upper = self._finding.subject.rules, self._failed
+        is_same_lab = lower.suite.lab == upper.suite.lab
+        return is_same_lab and bool(rules) and rules[0] in set(lower.grade.rules) - set(upper.grade.rules)
 
     def not_passed(self) -> list[Suite]:
         """Return the services that have not passed all their tests with the current code."""

@@ -30,6 +30,7 @@ from labs.scoring.failure_headlines import headline
 from labs.scoring.results import Attempt, Failure
 from labs.support.paths import runs_folder
 from labs.support.text import shown_part
+from labs.traces.events import Symptom
 
 RECORDS_FOLDER: Final = ".verdicts"
 """The folder in `runs` with the records. They outlive the folders of their runs."""
@@ -70,8 +71,8 @@ class Verdict(msgspec.Struct, omit_defaults=True):
     """A text that is equal for runs that fail in the same way. Empty once the test counts as fixed."""
     headline: str = ""
     """The most important line of the last failure's message."""
-    is_hang: bool = False
-    """Whether that failure was a timeout."""
+    symptom: Symptom = ""
+    """The symptom of that failure."""
     failed_code: list[str] = []
     failed_runs: list[FailedRun] = []
     """The newest one first. Real processes have none, because there a seed repeats nothing."""
@@ -110,7 +111,7 @@ class Verdict(msgspec.Struct, omit_defaults=True):
         else:
             change = "failing with a new seed"
         self.code, self.failure, self.headline = code, signature, headline(failure.message)
-        self.is_hang = failure.finding.symptom == "hang"
+        self.symptom = failure.finding.symptom
         self.failed_code = [code, *(other for other in self.failed_code if other != code)][:MAX_FAILED_VERSIONS]
         if run is not None:
             self.add_failed_run(run)

@@ -23,6 +23,7 @@ SUITES = {suite.name: suite for suite in COURSE.suites}
 WRONG = Failure("wrong", 1, "", "", finding=Finding(symptom="wrong", subject=Subject(values=("a", "b"))))
 TOO_MANY_CALLS = Failure("too many calls", 1, "", "", finding=Finding(symptom="wrong"))
 HANG = Failure("no answer", 1, "", "", finding=Finding(symptom="hang"))
+CRASH = Failure("stopped", 1, "", "", finding=Finding(symptom="stop"))
 UNWRITTEN = Failure("", 1, "", "", finding=Finding(unwritten=UnwrittenCode("it", "a.py")))
 
 
@@ -63,6 +64,7 @@ def test_the_lowest_failure_is_named():
         ("paxos::No decision if partitioned", WRONG, TOO_MANY_CALLS, False),
         ("paxos::No decision if partitioned", HANG, HANG, True),
         ("paxos::No decision if partitioned", HANG, WRONG, False),
+        ("paxos::No decision if partitioned", CRASH, HANG, False),
         ("paxos::test_own_vote", WRONG, WRONG, False),
         ("paxos::Forgetting", WRONG, WRONG, False),
     ],
@@ -83,6 +85,13 @@ def test_a_check_of_the_lower_tests_own_rule_has_its_cause_there(test, rules, ma
     assert set(rules) & set(select(COURSE, [test])[0].grade.rules)
     upper = Failure("uneven", 1, "", "", finding=Finding(symptom="wrong", subject=Subject(rules=rules)))
     assert below("shardkv", {test: WRONG}, upper).failure().may_be_the_cause == may_be_the_cause
+
+
+def test_a_rule_that_both_tests_are_about_does_not_blame_the_lower_one():
+    lower = "viewservice::Restarted primary treated as dead"
+    assert "A1" in select(COURSE, [lower])[0].grade.rules
+    upper = Failure("no Ping", 1, "", "", finding=Finding(symptom="wrong", subject=Subject(rules=("A1",))))
+    assert not below("pbservice::test_lost_pings", {lower: WRONG}, upper).failure().may_be_the_cause
 
 
 def test_a_possible_cause_comes_before_a_lower_failure_that_is_none():
