@@ -127,8 +127,10 @@ def _introduce(console: Console, debugged: DebuggedRun, session: DebugSession) -
         console.print(Text(debugged.item.with_episode(NOT_TRIGGERED_NOTE)))
     elif debugged.item.episode or outcome.played:
         console.print(Text(debugged.item.with_episode("", outcome.triggered, outcome.played).strip()))
-    if schedule and outcome.digest != schedule.digest:
-        console.print(Text(schedule.about_go(outcome) or CHANGED_RUN_NOTE, "yellow"))
+    if schedule and (go_warning := schedule.about_go(outcome)):
+        console.print(Text(go_warning, "yellow"))
+    elif schedule and outcome.digest != schedule.digest:
+        console.print(Text(CHANGED_RUN_NOTE, "yellow"))
     if outcome.go:
         console.print(Text(NO_GO_VARIABLES_MESSAGE))
     hint = "`failure` goes to the moment that shows why, " if outcome.status != "passed" else ""
