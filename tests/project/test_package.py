@@ -4,6 +4,7 @@ import configparser
 import re
 import subprocess
 import sys
+from importlib.metadata import entry_points
 
 import pytest
 
@@ -74,7 +75,7 @@ def test_grading_uses_the_sandbox_unless_it_is_turned_off(words, sandbox):
 @pytest.mark.slow
 def test_pytest_collects_the_graded_tests_without_the_tools_of_maintainers():
     tools = re.findall(r"(?m)^(\w+)==", (ROOT / "requirements-dev.txt").read_text())
-    plugins = ["-p", "no:hypothesispytest", "-p", "no:syrupy"]
+    plugins = [f"-pno:{plugin.name}" for plugin in entry_points(group="pytest11") if plugin.dist.name in tools]
     words = [*plugins, "--assert=plain", "--collect-only", "tests/graded/lab1/test_viewservice.py"]
     code = f"import sys, pytest; sys.modules |= dict.fromkeys({tools}); sys.exit(pytest.main({words}))"
     assert subprocess.run([sys.executable, "-c", code], cwd=ROOT, check=False).returncode == 0
