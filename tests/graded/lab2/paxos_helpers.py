@@ -373,8 +373,9 @@ class Peers:
                         lambda: self.knowing(mine, [name]), DECIDE_WITHIN, what, every=0.002, back_off=True
                     )
                 except NotInTime:
-                    has_hanging_call = any(message.src == name for message in self.cluster.all_held())
-                    with self._breach(rules="A13 A5 A9") if has_hanging_call else about():
+                    if not any(message.src == name for message in self.cluster.all_held()):
+                        raise
+                    with self._breach(rules="A13 A5 A9"):  # the peer may be waiting for its held call
                         raise
             seq = max(seq, mine + 1)
 
