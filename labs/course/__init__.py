@@ -5,6 +5,7 @@
 * `editions`: Our labs under the rules of one course, such as EECS 491.
 * `conditions`: Expressions such as `not B12`, which limit a passage of an assignment or a freedom to some courses.
 * `assignment_pages`, `assignment_passages`: The pages of an assignment, and changes of their text for a course.
+* `assignment_hints`: Finds the folded hints in such a page, to remove them or to show those of a stage.
 * `rule_statements`: Each rule of an assignment in one line, which failures quote.
 * `parameter_validation`: Checks the `[parameters]` of a course against the manifests.
 * `file_imports`, `assertion_rewriting`: Import a lab's files. In tests, `assert` shows the values that it has compared.
@@ -70,6 +71,8 @@ class CourseSettings(msgspec.Struct, frozen=True, omit_defaults=True):
     checkpoints: dict[str, Annotated[tuple[str, ...], msgspec.Meta(min_length=1)]] = {}
     language: Literal["python", "go"] = "python"
     """The language of the skeletons and autograders."""
+    hints: bool = True
+    """Whether students get the folded hints of the assignments, and the hints of failures."""
     edition: str = ""
     without_rules: tuple[str, ...] = ()
     """Rules that the course does not have. The assignment, the choice of tests and their parameters adapt."""

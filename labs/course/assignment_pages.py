@@ -1,13 +1,15 @@
 """The pages of a lab's assignment, and the passages in them that depend on the course (docs/authors/assignment.md)."""
 
+from contextlib import suppress
 from pathlib import Path
 from string import Template
 from typing import Any, Final
 
 import msgspec
 
-from labs.course import assignment_passages, editions
+from labs.course import Course, assignment_passages, editions
 from labs.course.assignment_passages import Replacement
+from labs.course.conditions import holds
 from labs.course.manifest import Lab, read_toml
 from labs.support.files import glob_files
 
@@ -73,3 +75,39 @@ def pages_of(lab: Lab) -> dict[Path, Path]:
     files = glob_files(lab.solution / lab.package, lab.given) | editions.texts(lab)
     files |= glob_files(lab.folder, lab.assignment) | glob_files(lab.skeleton / lab.package)
     return {name: file for name, file in files.items() if name.suffix != ".py"}
+
+
+def own_page(course: Course, lab: Lab) -> Path:
+    """Return the name of a lab's main page in its package. That of an optional part `extra` is EXTRA.md."""
+    return README if course.lab_of(lab.package) in (lab, None) else Path(f"{lab.name.upper()}.md")
+
+
+def official_texts(course: Course, lab: Lab, facts: dict[str, Any] | None = None) -> dict[Path, str]:
+    """Return the text of each page in a lab's package, with the passages of the course. The `own_page` comes last.
+
+    The pages are never a student's copies. A handout has the official ones in the lab's skeleton. `facts` are the names
+    that conditions on the choice of tests need. Without them, passages with such a condition are skipped.
+    """
+    main, own = course.lab_of(lab.package) or lab, own_page(course, lab)
+    pages = pages_of(main)
+    if lab != main:
+        for name, file in glob_files(lab.folder, lab.assignment).items():
+            pages[own if name == README else name] = file
+    texts = {}
+    for name in sorted(pages, key=lambda name: name == own):
+        if name.suffix == ".md":
+            text = pages[name].read_text(encoding="utf-8-sig", errors="replace")
+            texts[name] = _with_passages(text, course, main, facts or {}) if name == README else text
+    return texts
+
+
+def _with_passages(text: str, course: Course, lab: Lab, facts: dict[str, Any]) -> str:
+    if not course.file:
+        return text
+    changes = []
+    with suppress(ValueError):  # `lab new` and `lab handout` report a broken passage, which must not stop a test
+        for passage in read_passages(lab).passages:
+            with suppress(ValueError):
+                if holds(passage.when, course, lab, facts):
+                    changes.append(passage.change_of(text, passage.filled(course.parameters(lab.package))))
+    return assignment_passages.apply(text, filter(None, changes))

@@ -1,7 +1,7 @@
 """Change the text of an assignment: remove rules and tests, and replace passages (docs/authors/assignment.md).
 
 All changes are found in the original text, so their order does not matter. Where one change lies inside another, the
-outer one counts. Then each paragraph that has changed is wrapped again.
+outer one counts. A table that has lost all its rows is removed. Each paragraph that has changed is wrapped again.
 """
 
 import re
@@ -13,8 +13,14 @@ WRAP_WIDTH: Final = 130
 _CHANGE_MARKER: Final = "\0"
 """Marks the place of a change until its paragraph is wrapped."""
 _BULLET: Final = r" *(?:[-*]|\d+\.) "
-_PARAGRAPH: Final = re.compile(rf"^({_BULLET}| *)(\S.*(?:\n(?!{_BULLET}| *[|#]) *\S.*)*)", re.MULTILINE)
+_OWN_LINE: Final = r" *(?:[|#]|</?details|<summary)"
+"""The start of a line that is never wrapped: a row of a table, a heading, or a tag of a hint."""
+_PARAGRAPH: Final = re.compile(rf"^({_BULLET}| *)(\S.*(?:\n(?!{_BULLET}|{_OWN_LINE}) *\S.*)*)", re.MULTILINE)
 """A paragraph, an item of a list or a row of a table: its bullet or indentation, and its text."""
+_EMPTIED_TABLE: Final = re.compile(
+    rf"^ *\|.*\n *\|[-:| ]+(?:\n *{_CHANGE_MARKER}[ {_CHANGE_MARKER}]*$)++(?!\n *\|)", re.MULTILINE
+)
+"""The head of a table, and the places of all its rows."""
 _CODE_BLOCK: Final = re.compile(r"(^ *```.*?^ *```)", re.MULTILINE | re.DOTALL)
 
 
@@ -73,7 +79,7 @@ def apply(text: str, changes: Iterable[Replacement]) -> str:
             position = change.end
     if not parts:
         return text
-    changed = "".join(parts) + text[position:]
+    changed = _EMPTIED_TABLE.sub(_CHANGE_MARKER, "".join(parts) + text[position:])
     # Remove the lines that a change has emptied.
     changed = re.sub(
         rf"^[ {_CHANGE_MARKER}]*{_CHANGE_MARKER}[ {_CHANGE_MARKER}]*(\n|\Z)", "", changed, flags=re.MULTILINE
@@ -97,7 +103,7 @@ def _wrapped(paragraph: re.Match[str]) -> str:
         return paragraph[0]
     bullet = paragraph[1]
     words = " ".join(paragraph[2].replace(_CHANGE_MARKER, "").split())
-    if words.startswith(("|", "#")):
+    if re.match(_OWN_LINE, words):
         return bullet + words
     indent = " " * len(bullet)
     return textwrap.fill(

@@ -4,7 +4,8 @@ A condition is an expression in Python, such as `not B12 and shards == 16`. It c
 
 * a rule of the lab's assignment, which is true unless the course has dropped it;
 * a parameter of the lab;
-* `edition`, which is "" if the lab has none.
+* `edition`, which is "" if the lab has none;
+* `hints`, which is false if the course leaves hints out.
 """
 
 from collections.abc import Mapping
@@ -20,7 +21,7 @@ def holds(condition: str, course: Course, lab: Lab, more: Mapping[str, Any] | No
     `more` has further names that the condition may use, with their values.
     """
     edition = lab.edition.name if lab.edition else ""
-    known = course.parameters(lab.package) | {"edition": edition} | dict(more or {})
+    known = {"hints": course.settings.hints, **course.parameters(lab.package), "edition": edition, **(more or {})}
     try:
         code = compile(condition.strip() or "True", "<condition>", "eval")
     except SyntaxError:

@@ -227,9 +227,9 @@ def remark(given: GivenFiles, own: FileMap) -> str:
     suffixes = {name.suffix for name in given.stubs}
 
     def is_work(name: Path) -> bool:
-        """Whether the student has changed this file, or has added it as code in a folder of the skeleton."""
+        """Whether the student has changed this code, or has added it in a folder of the skeleton."""
         if name in files:
-            return _differ(own[name], files[name])
+            return name.suffix != ".md" and _differ(own[name], files[name])  # a page may differ in its hints
         return name.suffix in suffixes and name.parent in _folders(files)
 
     unused = [str(name) for name in own if not given.is_editable(name) and is_work(name)]

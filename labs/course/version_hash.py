@@ -6,6 +6,7 @@ from functools import cache
 from labs.course import Course, editions, helper_imports
 from labs.support.files import all_files, glob_files
 from labs.support.paths import HARNESS_FOLDER, lab_folders, packages_folder
+from labs.update.release import TEXT_SUFFIXES
 
 
 @cache
@@ -27,6 +28,7 @@ def version(course: Course) -> str:
     if edition := course.settings.edition:
         files[edition] = editions.file_of(edition)
     for package, given in course.given.items():
-        files |= {f"{package}/{name}": file for name, file in given.files.items()}
+        # A handout may lack the hints in a page, and their pictures.
+        files |= {f"{package}/{name}": file for name, file in given.files.items() if name.suffix not in TEXT_SUFFIXES}
     content = b"".join(f"{name}\0".encode() + files[name].read_bytes() for name in sorted(files))
     return hashlib.sha256(content).hexdigest()[:8]

@@ -21,7 +21,7 @@ from labs.runner.course_overrides import course_tests
 from labs.runner.discovery import graded_items
 from labs.scoring.results import round_points
 from labs.starter import Language
-from labs.starter.adapt_assignments import copy_for
+from labs.starter.adapt_assignments import copy_for, copy_unadapted
 from labs.support.exit_status import BadUsage
 from labs.support.files import copy, copy_all, glob_files
 
@@ -46,11 +46,11 @@ def add_course(course: Course, folder: Path, references: Sequence[str], compiled
     for lab in needed:
         start = starter.starting_files(course, lab)
         if lab.tutorial:
-            _add_tutorial(lab, start, folder / lab_folder(lab))
+            _add_tutorial(course, lab, start, folder / lab_folder(lab))
             continue
         copy_for(course, start, folder / lab_folder(lab) / "start" / lab.package)  # for `lab new`
         parts = ["roles/*", "variants/*"] if editions.has_own_skeleton(lab) else ["**/*"]
-        copy_all(glob_files(lab.folder / "go", parts), folder / lab_folder(lab) / "go")
+        copy_unadapted(course, glob_files(lab.folder / "go", parts), folder / lab_folder(lab) / "go")
         if lab.name in references:
             _add_solution(course, lab, folder / lab.package, compiled)
         elif chosen := starter.language_of(lab, language):
@@ -73,12 +73,12 @@ def _add_settings(course: Course, folder: Path, references: Sequence[str], langu
     places: dict[Path, str] = {}  # labs that share a skeleton share its copy, too
     for name, given in course.settings.given.items():
         settings["given"][name]["skeleton"] = places.setdefault(given.skeleton, f"tests/given/{name}")
-        copy_all(given.files, folder / places[given.skeleton])
+        copy_unadapted(course, given.files, folder / places[given.skeleton])
         if name not in references:
             # `add_course` has adapted the pages in `mine`. The staff's files must stay unchanged, so copy them again.
             files = starter.files_for(course, course.known[name], language)
             from_staff = {path: file for path, file in files.items() if file.is_relative_to(given.skeleton)}
-            copy_all(from_staff, folder / "mine")
+            copy_unadapted(course, from_staff, folder / "mine")
     _write_toml(folder / COURSE_FILE, settings)
 
 
@@ -155,11 +155,11 @@ def _home(course: Course, helper: Path) -> str:
     return f"tests/graded/{helper.parent.name}"
 
 
-def _add_tutorial(lab: Lab, start: dict[Path, Path], target: Path) -> None:
+def _add_tutorial(course: Course, lab: Lab, start: dict[Path, Path], target: Path) -> None:
     texts = glob_files(lab.folder, lab.assignment)
-    copy_all(texts, target)
-    copy_all({name: start[name] for name in start.keys() - texts}, target / "start" / lab.package)
-    copy_all(glob_files(lab.solution / lab.package), target / "solution" / lab.package)
+    copy_unadapted(course, texts, target)
+    copy_unadapted(course, {name: start[name] for name in start.keys() - texts}, target / "start" / lab.package)
+    copy_unadapted(course, glob_files(lab.solution / lab.package), target / "solution" / lab.package)
 
 
 def _add_solution(course: Course, lab: Lab, target: Path, compiled: bool) -> None:
@@ -168,13 +168,14 @@ def _add_solution(course: Course, lab: Lab, target: Path, compiled: bool) -> Non
     solution = glob_files(lab.solution / lab.package)
     if not solution:
         raise BadUsage(f"--reference {lab.name} needs a solution in {lab.solution / lab.package}")
-    copy_for(course, starter.assignment(course, lab), target)
+    files = starter.assignment(course, lab)
     for name, source in solution.items():
         is_given = name in start and start[name].read_bytes() == source.read_bytes()
         if is_given or not compiled:
-            copy_for(course, {name: source}, target)
+            files[name] = source
         elif name.suffix == ".py":
             py_compile.compile(str(source), f"{target / name}c", dfile=source.name, doraise=True, optimize=2)
+    copy_for(course, files, target)
     if compiled:
         if (init := target / "__init__.py").is_file():
             init.write_text(init.read_text() + _PYTHON_VERSION_GUARD.format(*sys.version_info))

@@ -24,6 +24,7 @@
 * `captured_output`: What the servers wrote, for `lab test -s`.
 * `watch_mode`: `lab test --watch` runs the tests again after each change. `watch_files` finds the changes, `watch_plan`
   chooses the runs, `watch_terminal` reads the keys, and `watch_children` starts the runs, the pager and the debugger.
+  `watch_hints` has the hints of each stage.
 * `seed_search`: `lab test --for` simulates the tests with new seeds for a given time, to find rare failures.
 
 How it works, and why:

@@ -4,11 +4,12 @@ from collections.abc import Callable, Iterable
 from dataclasses import replace
 from functools import cache
 from itertools import accumulate, groupby, pairwise
-from typing import Final
+from typing import Any, Final
 
 from labs.cluster.grading import GradingInfo
 from labs.course import RULE_ID, Course, CourseSettings
 from labs.course.manifest import MANIFEST_FILE, Lab, suggestion
+from labs.runner.discovery import graded_items
 from labs.runner.graded_item import GradedItem
 from labs.runner.name_resolution import resolve_name
 from labs.scoring.results import Attempt, round_points
@@ -199,6 +200,32 @@ def _edition_settings(course: Course) -> CourseSettings:
 def course_tests(course: Course) -> CourseTests:
     """Return the tests of a course. Raises `BadUsage`."""
     return CourseTests(course)
+
+
+def condition_facts(course: Course, lab: Lab) -> dict[str, Any]:
+    """Return the names that a condition can use in an assignment, besides those that every condition can use."""
+    tests = course_tests(course)
+    items = [item for suite in lab.suites for item in graded_items(course, suite).values()]
+    kept = [item for item in items if not tests.is_left_out(item)]
+    facts = {}
+    for known_lab in course.known.values():
+        for suite in known_lab.suites:
+            facts[suite.name] = suite in course.suites
+    for suite in lab.suites:
+        facts[suite.name] = any(item.suite == suite for item in kept)
+    facts["essential"] = any(tests.grade(item).essential for item in kept)
+    facts["usual_points"] = all(tests.grade(item).points == item.grade.points for item in kept)
+    return facts
+
+
+def left_out_titles(course: Course, labs: list[Lab]) -> set[str]:
+    """Return the titles of the tests that the course leaves out, unless a remaining test has the same title."""
+    tests = course_tests(course)
+    suites = [suite for lab in labs for suite in lab.suites]
+    items = [item for suite in suites for item in graded_items(course, suite).values()]
+    all_titles = {item.grade.title for item in items}
+    kept_titles = {item.grade.title for item in items if not tests.is_left_out(item)}
+    return all_titles - kept_titles
 
 
 def _history(lab: Lab) -> bytes | str:

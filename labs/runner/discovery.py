@@ -78,7 +78,9 @@ def tests_of(course: Course, module: ModuleType) -> GradedFile:
         else:
             item = GradedItem(name, content.path, value, grade, content.suite, f"{file_id}::{name}", marks)
             position = position_of(lab.stages, item.suite.name, item.names_in_stages)
-            content.items[name] = replace(item, dropped_rules=dropped, position=position, statements=statements)
+            content.items[name] = replace(
+                item, dropped_rules=dropped, position=position, statements=statements, has_hints=course.settings.hints
+            )
     return content
 
 

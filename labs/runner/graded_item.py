@@ -51,11 +51,13 @@ class GradedItem:
     position: StagePosition = field(default_factory=StagePosition)
     statements: Mapping[str, str] = field(default_factory=dict, compare=False, repr=False)
     """The rules of its lab in one line each, by number."""
+    has_hints: bool = True
+    """False if the course leaves hints out. Every screen and page takes its hint from `hint` or `hint_for`."""
 
     @property
     def hint(self) -> str:
         """The text that says which mistakes the test catches. It cites only rules that this course has."""
-        return str(Hint(self.grade.catches, self._kept(self.grade.rules)))
+        return str(Hint(self.grade.catches, self._kept(self.grade.rules))) if self.has_hints else ""
 
     @property
     def is_generated(self) -> bool:
@@ -74,7 +76,7 @@ class GradedItem:
 
     def hint_for(self, finding: Finding) -> str:
         """Return the hint that was written for the failed check and its symptom, or "" if there is none."""
-        if not _is_check(finding) or finding.cause == "no start":
+        if not self.has_hints or not _is_check(finding) or finding.cause == "no start":
             return ""
         if finding.subject.is_busy or finding.has_task_bug:  # the message names a line of the solution instead
             return ""

@@ -145,4 +145,5 @@ def graded_item(options: TestOptions, item: pytest.Function) -> GradedItem:
     if name in file.items:
         return replace(file.items[name], episode=episode)
     # Plain pytest also finds tests that cannot give points, such as those in a class and those that are replaced.
-    return GradedItem(name, item.path, item.function, grade, file.suite, item.nodeid, episode=episode)
+    hints = options.course.settings.hints
+    return GradedItem(name, item.path, item.function, grade, file.suite, item.nodeid, episode=episode, has_hints=hints)

@@ -41,6 +41,8 @@ VIEWER_STOP_TIMEOUT: Final = 1.0
 _LAB: Final = (sys.executable, "-P", "-m", "labs")
 _NOT_STARTED: Final = (126, 127)
 """The exit statuses of a shell that cannot start its command."""
+_LESS_OPTIONS: Final = r"-R -c -Ps?e:Space shows more\. .q returns to the tests\.$"
+"""Keep colours, begin in the top row, and name the keys in the last row. Space is named only if more text follows."""
 
 
 def _environment() -> dict[str, str]:
@@ -166,7 +168,7 @@ def _end_with_children(parent: psutil.Process) -> None:
 def page(text: str, scratch: Path) -> None:
     """Show a text with colours in $PAGER, or else in `less`. If neither can be started, print it."""
     file = scratch / "details.txt"
-    environment = dict(os.environ, LESS=f"{os.environ.get('LESS', '')} -R")
+    environment = dict(os.environ, LESS=f"{os.environ.get('LESS', '')} {_LESS_OPTIONS}")
     for pager in filter(str.strip, (os.environ.get("PAGER", ""), "less")):
         file.write_text(text if "less" in pager else Text.from_ansi(text).plain + "\n", encoding="utf-8")
         with file.open("rb") as content:

@@ -28,6 +28,7 @@ from labs.runner.order import in_learning_order
 from labs.runner.selection import select
 from labs.runner.watch_children import DiagramProcess, TestProcess, WatchedFailure
 from labs.runner.watch_files import WatchedFiles, syntax_errors
+from labs.runner.watch_hints import WatchHints
 from labs.runner.watch_plan import Stage, WatchRun, neighbour, plan
 from labs.runner.watch_terminal import CTRL_D, ENTER, WatchTerminal, row_of_keys
 from labs.support.exit_status import EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, signal_handler
@@ -99,6 +100,7 @@ class Watcher:
         self._run: TestProcess | None = None
         self._failure: WatchedFailure | None = None
         self._diagram: DiagramProcess | None = None
+        self._hints = WatchHints(options.course)
         self._note = ""
         self._next_heading = ""
         """If not empty, the tests have to begin again, with this heading."""
@@ -195,7 +197,7 @@ class Watcher:
             self._failure = self._diagram = None
             self._stage = Stage.of(run.tests[0])
             if has_keys:
-                self._terminal.pin_keys(self._row_of_keys())
+                self._terminal.pin_keys(self._row_of_keys(is_run_shown=True))
         elif has_keys:
             self._show_footer("Checking the earlier tests.")
         self._run = TestProcess(replace(self._run_options, watched=has_keys), run, self._scratch)
@@ -244,14 +246,14 @@ class Watcher:
         """Show the keys, below this note or the previous one."""
         self._note = note or self._note
         if self._terminal.has_keys:
-            self._terminal.show_footer(self._note, self._row_of_keys())
+            self._terminal.show_footer(self._note, self._row_of_keys(is_run_shown=False))
 
-    def _row_of_keys(self) -> Text:
-        return row_of_keys({key.name: key.label for key in self._keys().values() if key.label})
+    def _row_of_keys(self, is_run_shown: bool) -> Text:
+        return row_of_keys({key.name: key.label for key in self._keys(is_run_shown).values() if key.label})
 
     # --- keys --------------------------------------------------------------------------------------------------------
 
-    def _keys(self) -> dict[str, _Key]:
+    def _keys(self, is_run_shown: bool) -> dict[str, _Key]:
         """Return the keys that work now, by the characters that they send."""
         keys = {}
         if (failure := self._failure) and failure.folder.is_dir():  # later runs in other terminals delete old folders
@@ -260,6 +262,11 @@ class Watcher:
             keys["s"] = _Key("s", "diagram", partial(self._show_diagram, failure))
             if failure.attempt.world == "sim":
                 keys["d"] = _Key("d", "debug", partial(self._debug, failure))
+        stage = Stage.of(failure.test) if failure and not failure.test.is_generated else self._chosen
+        if stage and not is_run_shown and self._hints.of(stage):  # a run would write over the pager
+            keys["h"] = _Key("h", "hint", partial(self._show_next_hint, stage))
+            if self._hints.seen(stage):
+                keys["H"] = _Key("H", "", partial(self._show_hints, stage))
         keys["r"] = _Key("r", "rerun", self._run_again)
         if self._labs:
             keys["n"] = _Key("n/p", "stage", partial(self._move, 1))
@@ -272,15 +279,24 @@ class Watcher:
 
     def _press(self, typed: str) -> None:
         for character in typed:
-            if key := self._keys().get(character):
+            if key := self._keys(self._is_run_shown).get(character):
                 key.action()
-                if self._must_quit or character in (ENTER, "d"):  # further keys were meant for the other program
-                    return
+                if self._must_quit or character in (ENTER, "d", "h", "H"):
+                    return  # further keys were meant for the other program
 
     def _show_details(self, failure: WatchedFailure) -> None:
         with self._terminal.lent():
             watch_children.page(failure.details.read_text(encoding="utf-8"), self._scratch)
         self._show_footer()
+
+    def _show_next_hint(self, stage: Stage) -> None:
+        self._hints.reveal_next(stage)
+        self._show_hints(stage)
+
+    def _show_hints(self, stage: Stage) -> None:
+        with self._terminal.lent():
+            watch_children.page(self._hints.render(stage), self._scratch)
+        self._show_footer(self._hints.note(stage))
 
     def _show_diagram(self, failure: WatchedFailure) -> None:
         self._diagram = DiagramProcess(failure, self._scratch)

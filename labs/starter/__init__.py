@@ -103,8 +103,8 @@ def outdated_skeleton(course: Course, lab: Lab, folder: Path) -> list[Path]:
 
 
 def _add_missing(course: Course, files: dict[Path, Path], folder: Path) -> None:
-    missing = {name: file for name, file in files.items() if not (folder / name).exists()}
-    adapt_assignments.copy_for(course, missing, folder, command())
+    present = {name for name in files if (folder / name).exists()}
+    adapt_assignments.copy_for(course, files, folder, command(), skip=present)
 
 
 def _new_given(course: Course, lab: Lab, folder: Path) -> Path:

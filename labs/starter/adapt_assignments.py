@@ -1,42 +1,99 @@
-"""Copy files for students, and adapt each assignment so that it has only the rules, tests and pages of the course."""
+"""Copy files for students, and adapt each assignment: it has only the rules, tests, hints and pages of the course."""
 
+import os
 import re
+from collections.abc import Collection
 from pathlib import Path
-from typing import Any
+from urllib.parse import unquote
 
 from labs.course import Course, assignment_passages
+from labs.course.assignment_hints import UnclosedHint, without_empty_hints, without_hints
 from labs.course.assignment_pages import PASSAGES_FILE, README, Passage, pages_of, read_passages
 from labs.course.conditions import holds
 from labs.course.manifest import Lab
-from labs.runner.course_overrides import course_tests
-from labs.runner.discovery import graded_items, warn_once
+from labs.runner.course_overrides import condition_facts, course_tests, left_out_titles
+from labs.runner.discovery import warn_once
 from labs.support.exit_status import BadUsage
 from labs.support.files import copy
 from labs.support.paths import display_path
+from labs.update.release import TEXT_SUFFIXES
 
 
-def copy_for(course: Course, files: dict[Path, Path], folder: Path, command: str = "./lab") -> None:
+def copy_for(
+    course: Course, files: dict[Path, Path], folder: Path, command: str = "./lab", skip: Collection[Path] = ()
+) -> None:
     """Copy files into a folder, and adapt the assignments among them to the course. Raises `BadUsage`.
 
-    `files` maps each path in the folder to its source. `command` is what the student has to type for `./lab`.
+    `files` maps each path in the folder to its source. `command` is what the student has to type for `./lab`. The paths
+    in `skip` are not written.
     """
     owners = {source: (lab, name) for lab in _adapted_labs(course) for name, source in pages_of(lab).items()}
+    chosen, pages = {}, {}
     for target, source in files.items():
         if source not in owners:
-            copy(source, folder / target)
+            chosen[target] = source
             continue
         lab, name = owners[source]
         try:
-            condition = read_passages(lab).files.get(name.as_posix(), "")
-            if not _holds(condition, course, lab):
-                continue
-            copy(source, folder / target)
-            if name.suffix == ".md":
-                _adapt(course, lab, name, folder / target, command)
+            if _holds(read_passages(lab).files.get(name.as_posix(), ""), course, lab):
+                chosen[target] = source
+                if name.suffix == ".md" and (text := _adapted(course, lab, name, source, command)) is not None:
+                    pages[target] = text
         except BadUsage:
             raise
         except ValueError as error:  # from a condition or a new text
             raise BadUsage(f"{display_path(lab.folder / PASSAGES_FILE)}: {error}") from None
+    _write(course, chosen, pages, folder, skip)
+
+
+def copy_unadapted(course: Course, files: dict[Path, Path], folder: Path) -> None:
+    """Copy files into a folder as they are, except that the course may leave out hints. Raises `BadUsage`."""
+    _write(course, files, {}, folder)
+
+
+def _write(
+    course: Course, files: dict[Path, Path], pages: dict[Path, str], folder: Path, skip: Collection[Path] = ()
+) -> None:
+    """Copy files, and leave out hints if the course does. `pages` has the new text of some of these files."""
+    if not course.settings.hints:
+        with_hints = {name: _read(source) for name, source in files.items() if name.suffix.lower() == ".md"} | pages
+        pages = {name: _without_hints(text, files[name]) for name, text in with_hints.items()}
+        skip = {*skip, *(_pictures_in(with_hints, files) - _pictures_in(pages, files))}
+    for name, source in files.items():
+        if name not in skip:
+            copy(source, folder / name)
+            if name in pages:
+                (folder / name).write_bytes(pages[name].encode(errors="surrogateescape"))
+
+
+def _read(page: Path) -> str:
+    return page.read_bytes().decode(errors="surrogateescape")  # staff may have saved it in any encoding
+
+
+def _without_hints(text: str, source: Path) -> str:
+    """Remove the hints from the text that was made from the page `source`. Raises `BadUsage`."""
+    try:
+        without_hints(_read(source))  # for an error with the line that staff see in their editor
+    except UnclosedHint as error:
+        raise BadUsage(f"{display_path(source)}, {error}") from None
+    try:
+        return without_hints(text)
+    except UnclosedHint:
+        raise BadUsage(
+            f"{display_path(source)}: a passage leaves a hint without its </details>. Correct {PASSAGES_FILE}"
+        ) from None
+
+
+def _pictures_in(pages: dict[Path, str], files: Collection[Path]) -> set[Path]:
+    """Return those of the files that are pictures, and whose path is in one of the pages."""
+    pictures = [name for name in files if name.suffix in TEXT_SUFFIXES and name not in pages]
+    found = set()
+    for page, text in pages.items():
+        for picture in pictures:
+            path = os.path.relpath(picture, page.parent)
+            if re.search(rf"(?<![\w-]){re.escape(path)}", unquote(text)):
+                found.add(picture)
+    return found
 
 
 def _adapted_labs(course: Course) -> list[Lab]:
@@ -47,43 +104,29 @@ def _adapted_labs(course: Course) -> list[Lab]:
 
 
 def _holds(condition: str, course: Course, lab: Lab) -> bool:
-    return not condition or holds(condition, course, lab, _facts(course, lab))
+    return not condition or holds(condition, course, lab, condition_facts(course, lab))
 
 
-def _facts(course: Course, lab: Lab) -> dict[str, Any]:
-    """Return the names that a condition can use in an assignment, besides those that every condition can use."""
-    tests = course_tests(course)
-    items = [item for suite in lab.suites for item in graded_items(course, suite).values()]
-    kept = [item for item in items if not tests.is_left_out(item)]
-    facts = {}
-    for known_lab in course.known.values():
-        for suite in known_lab.suites:
-            facts[suite.name] = suite in course.suites
-    for suite in lab.suites:
-        facts[suite.name] = any(item.suite == suite for item in kept)
-    facts["essential"] = any(tests.grade(item).essential for item in kept)
-    facts["usual_points"] = all(tests.grade(item).points == item.grade.points for item in kept)
-    return facts
+def _adapted(course: Course, lab: Lab, name: Path, source: Path, command: str) -> str | None:
+    """Return a page as the course has it, or None if it stays the same.
 
-
-def _adapt(course: Course, lab: Lab, name: Path, page: Path, command: str) -> None:
-    """Rewrite the copy of a page. README.md belongs to the lab itself, and all other pages to its optional parts."""
+    README.md belongs to the lab itself, and all other pages to its optional parts.
+    """
     optional_parts = [part for part in course.labs if part.package == lab.package and part != lab]
     parts = [lab] if name == README else optional_parts
     dropped = sorted({rule for part in parts for rule in course.dropped_rules(part)})
     chosen = [
         passage for passage in read_passages(lab).passages if name == README and _holds(passage.when, course, lab)
     ]
-    before = page.read_text(encoding="utf-8-sig", errors="surrogateescape")
+    before = source.read_text(encoding="utf-8-sig", errors="surrogateescape")
     changes = _changes(before, chosen, dropped, course, lab)
     if course_tests(course).leaves_out_tests:  # otherwise `lab new` need not import the tests
-        changes += assignment_passages.without_tests(before, _left_out_titles(course, parts))
-    text = assignment_passages.apply(before, changes).replace("./lab ", f"{command} ")
-    if text != before:
-        page.write_text(text, encoding="utf-8", errors="surrogateescape")
+        changes += assignment_passages.without_tests(before, left_out_titles(course, parts))
+    text = without_empty_hints(assignment_passages.apply(before, changes)).replace("./lab ", f"{command} ")
     for rule in dropped:
-        if re.search(rf"\b{rule}\b", text):
+        if re.search(rf"\b{rule}\b", text if course.settings.hints else _without_hints(text, source)):
             warn_once(f"The assignment of {lab.name} still mentions rule {rule}, which your course does not have.")
+    return None if text == before else text
 
 
 def _changes(
@@ -107,13 +150,3 @@ def _changes(
     for rule in dropped:
         changes += assignment_passages.without_rule(text, rule, instead.get(rule, ""))
     return changes
-
-
-def _left_out_titles(course: Course, labs: list[Lab]) -> set[str]:
-    """Return the titles of the tests that the course leaves out, unless a remaining test has the same title."""
-    tests = course_tests(course)
-    suites = [suite for lab in labs for suite in lab.suites]
-    items = [item for suite in suites for item in graded_items(course, suite).values()]
-    all_titles = {item.grade.title for item in items}
-    kept_titles = {item.grade.title for item in items if not tests.is_left_out(item)}
-    return all_titles - kept_titles

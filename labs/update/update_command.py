@@ -5,7 +5,7 @@ import shlex
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
@@ -16,7 +16,7 @@ from labs.support.paths import display_path, root
 from labs.update import conflicts, git
 from labs.update.install import UpdateResult, apply, print_names
 from labs.update.originals import rebuild_handout
-from labs.update.release import CHECKSUM_FILE, RELEASE_FILE, Release, files_in, is_intact, version_of
+from labs.update.release import CHECKSUM_FILE, RELEASE_FILE, Release, content_of, files_in, is_intact, version_of
 
 BACKUP_FOLDER: Final = "runs/before-update"
 """The folder with the files from before the last update. To undo the update, pass this folder to `lab update`."""
@@ -45,6 +45,7 @@ def update(source: str = "", repository: Path | None = None) -> int:
         else:
             changes = _apply_with_backup(handout, repository)
     warn_of_outdated_assignments(repository)
+    _point_to_newer_pages(repository, {*changes.kept, *resolution.resolved})
     if resolution.unresolved:
         print_names("both sides have work in", resolution.unresolved)
         print(f"Edit these files to combine the work (see git status). Then run: {git.next_command(repository)}")
@@ -85,6 +86,15 @@ def _apply_with_backup(handout: Path, repository: Path) -> UpdateResult:
     else:
         shutil.rmtree(saved, ignore_errors=True)
     return changes
+
+
+def _point_to_newer_pages(repository: Path, names: Collection[str]) -> None:
+    """For each of these files that is an assignment with the student's notes, say where the course's version is."""
+    for official in sorted(repository.glob("tests/graded/*/start/*/*.md")):
+        name = f"mine/{official.parent.name}/{official.name}"
+        content = content_of(repository / name)
+        if name in names and content and content.splitlines() != official.read_bytes().splitlines():
+            print(f"{name} keeps your notes. Read the course's new text in {display_path(official)}")
 
 
 def warn_of_outdated_assignments(repository: Path) -> None:

@@ -53,3 +53,14 @@ def test_a_test_is_removed_only_where_its_title_stands_alone():
     text = '| Forgetting | a hint |\n| Forgetting less | Forgetting |\n\n- Part A: "Forgetting"\n- Forgetting is hard\n'
     kept = "| Forgetting less | Forgetting |\n\n- Forgetting is hard\n"
     assert apply(text, without_tests(text, {"Forgetting"})) == kept
+
+
+def test_a_table_goes_with_its_last_row():
+    text = "Before.\n\n| test | look at |\n|---|---|\n| One | a |\n| Two | b |\n\nAfter.\n"
+    assert apply(text, without_tests(text, ["One"])) == text.replace("| One | a |\n", "")
+    assert apply(text, without_tests(text, ["One", "Two"])) == "Before.\n\nAfter.\n"
+
+
+def test_the_tags_of_a_new_hint_keep_their_lines():
+    hint = "<details>\n<summary>Hint</summary>\n\nWhy?\n</details>"
+    assert apply("old\n", [Replacement(0, 3, hint)]) == f"{hint}\n"

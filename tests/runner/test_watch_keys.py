@@ -20,7 +20,7 @@ import psutil
 import pytest
 
 from labs.course import inherited_course
-from labs.runner import open_failures, watch_children, watch_files, watch_mode
+from labs.runner import open_failures, watch_children, watch_files, watch_hints, watch_mode
 from labs.runner.options import TestOptions as Options
 from labs.runner.order import in_learning_order
 from labs.runner.selection import select_for
@@ -61,8 +61,9 @@ def test_escape_sequences_are_no_keys(reads: list[bytes], keys: str) -> None:
 class Session:
     """A watch whose runs are made up. Stage 2 fails, and a run takes two turns of the loop."""
 
-    def __init__(self, monkeypatch: pytest.MonkeyPatch, submission: Path, world: str = "sim") -> None:
+    def __init__(self, monkeypatch: pytest.MonkeyPatch, submission: Path, world: str = "sim", page: str = "") -> None:
         self.runs: list[str] = []
+        monkeypatch.setattr(watch_hints, "_official_page", lambda *_: page)
         self.terminal = MagicMock(WatchTerminal, has_keys=True)
         monkeypatch.setattr(watch_mode, "TestProcess", self._start)
         monkeypatch.setattr(watch_mode, "failing_tests", lambda options: set())
@@ -120,6 +121,42 @@ def test_a_chosen_stage_holds_until_it_is_undone(monkeypatch: pytest.MonkeyPatch
     [(note, keys)] = footers
     assert note == "You chose lab1::stage2. Watching for changes."
     assert keys == "Enter details  s diagram  d debug  r rerun  n/p stage  b back  q quit"
+
+
+HINTS = """
+## Stage 2: Two
+<details><summary>Hint 1</summary>first</details>
+<details><summary>Hint 2</summary>second</details>
+## Stage 3: Three
+<details><summary>Hint 1</summary>third</details>
+"""
+
+
+def test_each_h_shows_one_more_hint_of_the_current_stage(monkeypatch: pytest.MonkeyPatch, mine: Path) -> None:
+    paged: list[list[str]] = []
+    monkeypatch.setattr(watch_children, "page", lambda text, _: paged.append(re.findall("first|second|third", text)))
+    session = Session(monkeypatch, mine, page=HINTS)
+    footers = []
+
+    def look() -> None:
+        footers.append(session.footer())
+
+    session.play("h", "", "H", "h", look, "H", "r", "", "", "h", "h", look, "n", "", "", "h", look)
+    assert paged == [["first"], ["first"], ["second", "first"], ["second", "first"], ["third"]]
+    assert [note.partition(".")[0] for note, _ in footers] == [
+        "That was hint 1 of 2",
+        "That was the last hint of stage 2",
+        "That was the last hint of stage 3",
+    ]
+    assert "h hint" not in session.terminal.pin_keys.call_args.args[0].plain
+
+
+def test_all_keys_fit_80_columns(monkeypatch: pytest.MonkeyPatch, mine: Path) -> None:
+    session = Session(monkeypatch, mine, page=HINTS)
+    session.play("", "", "np", "", "")
+    keys = session.footer()[1]
+    assert keys == "Enter details  s diagram  d debug  h hint  r rerun  n/p stage  b back  q quit"
+    assert len(keys) < 80
 
 
 def test_a_save_deletes_the_compiled_file(monkeypatch: pytest.MonkeyPatch, mine: Path) -> None:
