@@ -1,16 +1,13 @@
 package kvpaxos
 
-import "math/rand"
-
 // A Clerk is a client. It does one operation at a time, and asks one server after the other until it has an answer.
 type Clerk struct {
 	servers []string
-	id      int64 // differs from that of every other clerk
 }
 
 // MakeClerk returns a clerk that can call these servers.
 func MakeClerk(servers []string) *Clerk {
-	return &Clerk{servers: servers, id: rand.Int63()}
+	return &Clerk{servers: servers}
 }
 
 // Get returns the value of a key, or "" if it was never written.

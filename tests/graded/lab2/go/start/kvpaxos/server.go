@@ -13,7 +13,7 @@ type Op struct {
 // KVPaxos is one server.
 type KVPaxos struct {
 	rsm *paxosrsm.PaxosRSM
-	// Add the data, and the table of executed requests.
+	// Add the state of your server.
 }
 
 // StartServer starts the server servers[me], and returns at once.

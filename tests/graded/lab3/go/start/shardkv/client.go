@@ -1,20 +1,15 @@
 package shardkv
 
-import (
-	"math/rand"
-
-	"labs/shardmaster"
-)
+import "labs/shardmaster"
 
 // A Clerk is a client. It does one operation at a time, and tries until it has an answer.
 type Clerk struct {
 	sm *shardmaster.Clerk
-	id int64 // differs from that of every other clerk
 }
 
 // MakeClerk returns a clerk that finds the groups through these masters.
 func MakeClerk(masters []string) *Clerk {
-	return &Clerk{sm: shardmaster.MakeClerk(masters), id: rand.Int63()}
+	return &Clerk{sm: shardmaster.MakeClerk(masters)}
 }
 
 // Get returns the value of a key, or "" if it was never written.

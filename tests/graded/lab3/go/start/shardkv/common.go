@@ -35,7 +35,6 @@ type PutAppendArgs struct {
 	Key   string
 	Value string
 	Op    string // "Put" or "Append"
-	// Add what a server needs to recognise a request that it has executed before (rule B5).
 }
 
 // PutAppendReply answers a Put or an Append.

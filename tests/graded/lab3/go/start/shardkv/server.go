@@ -20,7 +20,7 @@ type ShardKV struct {
 	gid int64
 	sm  *shardmaster.Clerk
 	rsm *paxosrsm.PaxosRSM
-	// Add the configuration, and each shard with its state.
+	// Add the state of your server.
 }
 
 // StartServer starts the server servers[me] of the group gid, and returns at once.

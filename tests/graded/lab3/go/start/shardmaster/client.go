@@ -1,16 +1,13 @@
 package shardmaster
 
-import "math/rand"
-
 // A Clerk is a client of the masters. It does one operation at a time, and tries until it has an answer (rule A12).
 type Clerk struct {
 	servers []string
-	id      int64 // differs from that of every other clerk
 }
 
 // MakeClerk returns a clerk that can call these masters.
 func MakeClerk(servers []string) *Clerk {
-	return &Clerk{servers: servers, id: rand.Int63()}
+	return &Clerk{servers: servers}
 }
 
 // Query returns the configuration num, or the newest if num is -1 or too high.

@@ -1,7 +1,6 @@
 // Package shardmaster decides which group serves which shard. See part A of the assignment of lab 3.
 //
-// The tests use Config: keep its fields. They do not use the messages below it. Add to those what a master needs to
-// recognise a request that it has executed before, if your assignment asks for that.
+// The tests use Config: keep its fields. They do not use the messages below it. Change those as you like.
 package shardmaster
 
 // Nobody is the group number that means "no group". Groups are numbered from 1.

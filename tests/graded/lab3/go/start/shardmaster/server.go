@@ -14,7 +14,7 @@ type Op struct {
 type ShardMaster struct {
 	rsm     *paxosrsm.PaxosRSM
 	configs []Config // by number
-	// Add the table of executed requests.
+	// Add any other state of your master.
 }
 
 // StartServer starts the master servers[me], and returns at once. shards is the number of shards.
