@@ -19,6 +19,11 @@ def test_the_site_is_built_and_can_be_searched_offline(tmp_path, page):
     assert page.locator("article img").first.evaluate("picture => picture.naturalWidth") > 0
     page.locator(".sidebar-tree").get_by_role("link", name="Late work").click()
     assert page.locator("article h1").inner_text().startswith("Late work")
+    page.locator(".sidebar-tree").get_by_role("link", name="Lab 2 with disks").click()
+    first_step = page.locator("details li").first
+    assert first_step.is_hidden()
+    page.locator("article summary").first.click()
+    assert first_step.is_visible()
     page.locator(".sidebar-search").fill("Brightspace")
     page.keyboard.press("Enter")
     page.locator("#search-results").get_by_role("link", name="Downloads and teams", exact=True).click()
