@@ -207,10 +207,16 @@ async def release(words: TypedCommand) -> str:
     src, dst = _pair(words)
     messages = words.session.cluster.held(src, dst)
     requests = sum(not message.is_reply for message in messages)
-    about_replies = ", and the held replies back" if any(message.is_reply for message in messages) else ""
+    replies = len(messages) - requests
     words.session.cluster.release(src, dst)
-    amount = "1 request is" if requests == 1 else f"{requests} requests are"
-    return f"{amount} sent from {src} to {dst}{about_replies}"
+    lines = []
+    if requests or not replies:
+        amount = "1 request is" if requests == 1 else f"{requests} requests are"
+        lines.append(f"{amount} sent from {src} to {dst}")
+    if replies:
+        amount = "1 reply is" if replies == 1 else f"{replies} replies are"
+        lines.append(f"{amount} sent from {dst} to {src}")
+    return ", and ".join(lines)
 
 
 @command("held", NETWORK_TOPIC, "held", recorded=False)

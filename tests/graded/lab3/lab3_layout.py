@@ -148,9 +148,10 @@ async def _change(words: TypedCommand, change: Join | Leave | Move) -> str:
         await _ask_masters(words, change)
         config = await _newest_config(words)
     except CallFailed:
+        groups = " and the groups whose shards move" if masters_push(words.session.cluster.parameters) else ""
         raise CallFailed(
             f"the masters have not answered. {MASTER_CLERK} must be able to reach a majority of the {MASTERS} masters,"
-            " and they must reach each other. It keeps trying"
+            f" and they must reach each other{groups}. It keeps trying"
         ) from None
     return "nothing has changed" if config.num == before.num else config_text(config)
 
