@@ -9,7 +9,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import BinaryIO, Final, NamedTuple
 
 import msgspec
 import psutil
@@ -144,14 +144,15 @@ def _prepare_child(watch: int) -> None:
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # after `&` in a script, the watch ignores the signal of `stop`
 
 
-def _wait_for(process: subprocess.Popen[bytes]) -> int:
-    """Return the exit status of a process. If the watch has to end first, end the process, too."""
+def _run(command: str | list[str], environment: dict[str, str], stdin: BinaryIO | None = None) -> int:
+    """Run a command, in a shell if it is a string, and return its exit status. If the watch has to end, end it, too."""
+    others = set(psutil.Process().children())
     try:
-        return process.wait()
-    except KeyboardInterrupt:
-        with suppress(psutil.Error):
-            _end_with_children(psutil.Process(process.pid))
-        process.wait()
+        return subprocess.Popen(command, shell=isinstance(command, str), stdin=stdin, env=environment).wait()
+    except KeyboardInterrupt:  # it may come inside `Popen`, when the process runs but we do not have its ID yet
+        for child in set(psutil.Process().children()) - others:
+            with suppress(psutil.Error):
+                _end_with_children(child)
         raise
 
 
@@ -172,7 +173,7 @@ def page(text: str, scratch: Path) -> None:
     for pager in filter(str.strip, (os.environ.get("PAGER", ""), "less")):
         file.write_text(text if "less" in pager else Text.from_ansi(text).plain + "\n", encoding="utf-8")
         with file.open("rb") as content:
-            if _wait_for(subprocess.Popen(pager, shell=True, stdin=content, env=environment)) not in _NOT_STARTED:
+            if _run(pager, environment, content) not in _NOT_STARTED:
                 return
     print(text, end="", flush=True)
 
@@ -180,7 +181,7 @@ def page(text: str, scratch: Path) -> None:
 def debug(options: TestOptions, failure: WatchedFailure) -> None:
     """Run `lab debug` on a failure, even if another terminal has shown another one since."""
     Record(options).add_shown(failure.test, failure.attempt)
-    _wait_for(subprocess.Popen([*_LAB, "debug"], env=_environment()))
+    _run([*_LAB, "debug"], _environment())
 
 
 class DiagramProcess:

@@ -186,6 +186,22 @@ def test_the_details_are_paged_or_else_printed(monkeypatch, capfd, tmp_path, pag
     assert capfd.readouterr().out == shown
 
 
+def test_a_signal_that_comes_while_the_pager_starts_ends_the_pager(monkeypatch, tmp_path):
+    started = []
+
+    class InterruptedPopen(subprocess.Popen):
+        def __init__(self, *arguments, **options):
+            super().__init__(*arguments, **options)
+            started.append(self)
+            raise KeyboardInterrupt
+
+    monkeypatch.setenv("PAGER", "exec sleep 60")
+    monkeypatch.setattr(subprocess, "Popen", InterruptedPopen)
+    with pytest.raises(KeyboardInterrupt):
+        watch_children.page("text", tmp_path)
+    assert started[0].poll() is not None
+
+
 def test_the_failure_is_that_of_the_own_run_and_not_of_the_latest(monkeypatch, tmp_path):
     monkeypatch.setattr(watch_children, "runs_folder", lambda: tmp_path / "runs")
     monkeypatch.setattr(watch_children.TestProcess, "_failure_in", lambda self, folder: folder)
