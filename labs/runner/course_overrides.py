@@ -37,7 +37,7 @@ class CourseTests:
         self._apply(settings)
         self.checkpoints: dict[str, list[GradedItem]] = {}
         for checkpoint, names in settings.checkpoints.items():
-            self.checkpoints[checkpoint] = [item for name in names for item in self._kept(name)]
+            self.checkpoints[checkpoint] = [item for name in names for item in self._in_checkpoint(name)]
 
     def _apply(self, settings: CourseSettings) -> None:
         """Leave out tests, and then assign points.
@@ -161,6 +161,16 @@ class CourseTests:
         if not kept:
             raise self._error(f"{name!r} is left out, so it cannot have points or be in a checkpoint.")
         return kept
+
+    def _in_checkpoint(self, name: str) -> list[GradedItem]:
+        """Return the tests that a name adds to a checkpoint.
+
+        A stage may add none: a new release can move its tests, and that must not make a running course's file invalid.
+        """
+        named = self._named(name)
+        if any(name.partition("::")[2].lower() == item.stage_name for item in named if item.stage_name):
+            return [item for item in named if not self.is_left_out(item)]
+        return self._kept(name)
 
     def _named(self, name: str, generated: bool = False) -> list[GradedItem]:
         scope = name.partition("::")[0]
