@@ -78,7 +78,8 @@ async def append_without_reply(service: Service, ck: Clerk, other: Clerk) -> "as
 async def test_equal_appends(cluster: Cluster) -> None:
     """Identical Appends are all executed.
 
-    Two clerks append the same text again and again.
+    Two clerks append the same text again and again. In the simulation, late copies of their requests follow, one of
+    them after some seconds. None may be executed. That part does not count for points.
     """
     service = await Service.start(cluster, 1)
     clerks = [await service.clerk(f"ck-{number}") for number in (1, 2)]
@@ -88,6 +89,26 @@ async def test_equal_appends(cluster: Cluster) -> None:
     await service.append(clerks[0], "k", "z")
     with catches(lost="a server that takes a new request for a duplicate, for example because it has the same text."):
         await service.check(clerks[0], "k", "zzzzzzz", "seven Appends were answered")
+    # `test_late_duplicate` and `test_late_retry` give the points for this, but need a backup.
+    if cluster.world == "sim" and cluster.has_rule("B9"):
+        await send_late_copies(service, *clerks)
+
+
+async def send_late_copies(service: Service, ck: Clerk, other: Clerk) -> None:
+    """Check that pb-1 executes no late copy of a request of `ck`, whatever the `other` clerk has written since."""
+    cluster = service.cluster
+    only_newest = not cluster.parameters.get("late_copies_of_requests", True)
+    with catches("a server that executes a late copy of a Put, or of a request that is not its clerk's newest."):
+        await service.check_late_copies(ck, other, ["pb-1"], "c", only_newest)
+    requests = cluster.trap(ck.name, "pb-1", count=math.inf, holds=False)
+    await service.append(ck, "d", "D")
+    for number in range(20):
+        await service.put(other, f"other-{number}", "e")
+        await cluster.sleep(0.25)
+    requests.repeat()
+    await cluster.sleep(3 * PING_INTERVAL)
+    with catches(twice="a server that forgets executed requests after some time, or when other clerks send requests."):
+        await service.check(other, "d", "D", f"{ck.name} appended D once")
 
 
 @graded(part="B+", points=1, within=40.0, rules="B2 B3", symptom="wrong")

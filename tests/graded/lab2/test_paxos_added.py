@@ -757,7 +757,8 @@ async def test_any_majority(cluster: Cluster) -> None:
     """Any majority can decide, whoever is in it.
 
     Eight times, one of three peers is cut off, and one of the other two proposes. So a peer may have to vote although
-    it has missed earlier agreements.
+    it has missed earlier agreements. In the simulation, all links are then repaired, and each peer must learn what it
+    has missed, unless the course lets a proposer announce only once. That part does not count for points.
     """
     peers = await Peers.start(cluster, 3)
     pairs = [(0, 1), (0, 2), (1, 2), (1, 0), (2, 0), (2, 1)]  # in each pair, the first peer proposes
@@ -770,6 +771,12 @@ async def test_any_majority(cluster: Cluster) -> None:
             part(cluster, f"{proposer}{other}", f"{away}")
             await peers.propose(proposer, seq, f"{seq}")
             await peers.until_decided(seq, among=[f"px-{proposer}"])
+    # `test_decision_is_told_again` gives the points for this, but needs competing proposers.
+    if cluster.world == "sim" and cluster.has_rule("A9"):
+        part(cluster, "012")
+        with catches(hang="a decision that is announced only once, even if the message is lost."), about(rules="A9"):
+            for seq in range(8):
+                await peers.until_decided(seq, hint=TELL_AGAIN)
 
 
 @graded(part="A+", points=0.5, within=120.0, rules="A3")
