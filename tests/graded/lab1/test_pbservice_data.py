@@ -981,7 +981,7 @@ async def test_next_backup(cluster: Cluster) -> None:
         await service.check(reader, "a", "2", "pb-3 had been backup for three seconds when pb-1 was killed")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B5 B8", symptom="wrong")
+@graded(part="B+", points=1, within=60.0, rules="B8 B5", symptom="wrong")
 async def test_backup_comes_back(cluster: Cluster) -> None:
     """A backup that comes back has forgotten its old data.
 

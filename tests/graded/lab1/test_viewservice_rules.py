@@ -448,7 +448,7 @@ async def test_dead_servers_are_forgotten(cluster: Cluster) -> None:
     await play_from_view_1(cluster, scenario)
 
 
-@graded(part="A+", points=1, within=20.0, rules="A7 A8", symptom="wrong")
+@graded(part="A+", points=1, within=20.0, rules="A8 A7", symptom="wrong")
 async def test_views_are_stable(cluster: Cluster) -> None:
     """The view does not change while all servers ping.
 

@@ -135,7 +135,7 @@ async def test_nothing_to_agree_on(cluster: Cluster) -> None:
             await peers.status(name, seq)
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A5 A15")
+@graded(part="A+", points=0.5, within=60.0, rules="A15 A5")
 async def test_calls_while_cut_off(cluster: Cluster) -> None:
     """A proposer that reaches nobody pauses before it retries.
 

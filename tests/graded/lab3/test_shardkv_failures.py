@@ -625,7 +625,7 @@ class Courier:
             self.cluster.deliver(*request)
 
 
-@graded(part="B+", points=1, within=150.0, rules="B4 B6 B16 A13")
+@graded(part="B+", points=1, within=150.0, rules="B6 B4 B16 A13")
 async def test_late_messages_of_a_move(cluster: Cluster) -> None:
     """A late message from an earlier move has no effect.
 

@@ -378,7 +378,7 @@ async def test_served_as_they_arrive(cluster: Cluster) -> None:
     await join_without(service, ck, other, blocked=B, reachable=A)
 
 
-@graded(part="B+", points=1, within=150.0, rules="B6 B8 B9 B15 B16")
+@graded(part="B+", points=1, within=150.0, rules="B15 B6 B8 B9 B16")
 async def test_group_is_switched_off(cluster: Cluster) -> None:
     """A group that has left can be shut down as soon as all its shards are gone.
 

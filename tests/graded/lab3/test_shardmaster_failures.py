@@ -513,7 +513,7 @@ async def test_master_that_lost_its_memory(cluster: Cluster) -> None:
     await check_masters(masters, restarted=["sm-2"])
 
 
-@graded(part="A+", points=0.5, within=120.0, rules="A2 A6 A11", symptom="wrong")
+@graded(part="A+", points=0.5, within=120.0, rules="A11 A2 A6", symptom="wrong")
 async def test_configurations_of_a_restarted_master(cluster: Cluster) -> None:
     """A restarted master has the same old configurations as the others, and divides the shards as they do.
 
@@ -533,7 +533,7 @@ async def test_configurations_of_a_restarted_master(cluster: Cluster) -> None:
         await masters.check_without(2, configs)
 
 
-@graded(part="A+", points=0.5, within=120.0, rules="A7 A8 A9", symptom="wrong")
+@graded(part="A+", points=0.5, within=120.0, rules="A8 A7 A9", symptom="wrong")
 async def test_memory(cluster: Cluster) -> None:
     """The memory of a master grows only with the number of configurations.
 

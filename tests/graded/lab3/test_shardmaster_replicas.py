@@ -99,7 +99,7 @@ async def test_min_waits_for_a_dead_master(cluster: Cluster) -> None:
                 )
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A9 A11", symptom="wrong")
+@graded(part="A+", points=0.5, within=90.0, rules="A11 A9", symptom="wrong")
 async def test_retry_at_a_restarted_master(cluster: Cluster) -> None:
     """A master that lost its memory does not execute a retry again.
 
