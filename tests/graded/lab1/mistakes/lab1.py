@@ -86,7 +86,7 @@ VIEW_SERVICE = [
                 "if (primary, backup) != (self.view.primary, self.view.backup) or restarted == backup:",
             ),
         ),
-        ("test_lone_primary_restarts",),
+        ("test_lone_primary_restarts", "test_short_orders"),
     ),
     Mistake(
         "VS2",
@@ -177,7 +177,7 @@ VIEW_SERVICE = [
         "a backup is promoted whatever its Ping says",
         "It may not have the data yet. Then no server can answer any more.",
         (PROMOTES_ANY_BACKUP,),
-        ("test_primary_dies_around_transfer",),
+        ("test_primary_dies_around_transfer", "test_backup_without_the_data"),
     ),
     Mistake(
         "",
@@ -975,7 +975,7 @@ DUPLICATES = [
                 """,
             ),
         ),
-        ("test_late_retry",),
+        ("test_late_retry", "test_equal_appends"),
     ),
     Mistake(
         "PB19",
@@ -1285,7 +1285,7 @@ LATE_AND_COSTLY = [
                 """,
             ),
         ),
-        ("test_late_duplicate",),
+        ("test_late_duplicate", "test_equal_appends"),
     ),
     Mistake(
         "",
@@ -1302,7 +1302,7 @@ LATE_AND_COSTLY = [
                 """,
             ),
         ),
-        ("test_late_duplicate",),
+        ("test_late_duplicate", "test_equal_appends"),
     ),
     Mistake(
         "",
@@ -1382,7 +1382,7 @@ LATE_AND_COSTLY = [
                 """,
             ),
         ),
-        ("test_long_outage",),
+        ("test_long_outage", "test_clerk_keeps_trying"),
     ),
     Mistake(
         "",

@@ -400,7 +400,7 @@ PROPOSERS = [
                 """,
             ),
         ),
-        ("test_many_instances_evil",),
+        ("test_many_instances_evil", "test_late_accepts"),
     ),
     Mistake(
         "PX28",
@@ -533,7 +533,7 @@ LEARNERS = [
                 "del news[:]",
             ),
         ),
-        ("test_decision_is_told_again",),
+        ("test_decision_is_told_again", "test_any_majority"),
     ),
     Mistake(
         "",
@@ -1030,7 +1030,7 @@ SERVICE = [
                 """,
             ),
         ),
-        ("test_no_progress_in_minority",),
+        ("test_no_progress_in_minority", "test_server_that_slept"),
     ),
     Mistake(
         "KV1",
@@ -1196,7 +1196,7 @@ SERVICE = [
                 """,
             ),
         ),
-        ("test_server_that_was_cut_off",),
+        ("test_server_that_was_cut_off", "test_server_that_slept"),
     ),
     Mistake(
         "KV18",
@@ -1373,7 +1373,7 @@ SITUATIONS = [
                 """,
             ),
         ),
-        ("test_peer_that_hears_no_answer",),
+        ("test_peer_that_hears_no_answer", "test_much_was_missed"),
     ),
     Mistake(
         "",

@@ -31,14 +31,19 @@ SERVING = [
         "who serves a shard is asked when a request comes, and not when it is executed",
         "The group may give up the shard in between, and then the write is lost.",
         (Edit(CORE, SERVED_WHEN_EXECUTED, ""),),
-        ("test_requests_behind_a_configuration", "test_shared_keys_evil", "test_concurrent_moves_unreliable"),
+        (
+            "test_requests_behind_a_configuration",
+            "test_shared_keys_evil",
+            "test_concurrent_moves_unreliable",
+            "test_server_slept_while_its_shard_moved",
+        ),
     ),
     Mistake(
         "SK3",
         "nobody asks who serves a shard",
         "Every group executes every request.",
         (Edit(CORE, SERVED_WHEN_EXECUTED, ""), SERVED_WHEN_ASKED),
-        ("test_concurrent_moves", "test_untouched_shards_go_on", "test_wrong_group_leaves_no_trace"),
+        ("test_concurrent_moves", "test_untouched_shards_go_on", "test_wrong_group_leaves_no_trace", "test_one_group"),
     ),
     Mistake(
         "SK4",
@@ -66,7 +71,7 @@ SERVING = [
             ),
             SERVED_WHEN_ASKED,
         ),
-        ("test_wrong_group_leaves_no_trace", "test_concurrent_moves"),
+        ("test_wrong_group_leaves_no_trace", "test_concurrent_moves", "test_lagging_server_hands_nothing_over"),
     ),
     Mistake(
         "SK20",
@@ -90,7 +95,11 @@ SERVING = [
                 """,
             ),
         ),
-        ("test_cut_off_server_of_the_old_group", "test_server_slept_while_its_shard_moved"),
+        (
+            "test_cut_off_server_of_the_old_group",
+            "test_server_slept_while_its_shard_moved",
+            "test_nobody_serves_at_first",
+        ),
     ),
     Mistake(
         "SK24",
@@ -294,7 +303,7 @@ CONFIGURATIONS = [
                 """,
             ),
         ),
-        ("test_no_master_is_needed",),
+        ("test_no_master_is_needed", "test_clerk_remembers_the_configuration"),
     ),
     Mistake(
         "",
@@ -353,7 +362,7 @@ HANDOVERS = [
                 """,
             ),
         ),
-        ("test_kept_until_received",),
+        ("test_kept_until_received", "test_late_data_of_a_shard"),
     ),
     Mistake(
         "SK8",
@@ -389,7 +398,12 @@ HANDOVERS = [
                 "reply = await self._giver.call(servers[0], request, timeout=PART_TIMEOUT)",
             ),
         ),
-        ("test_dead_replicas", "test_kept_until_received", "test_receiver_without_one"),
+        (
+            "test_dead_replicas",
+            "test_kept_until_received",
+            "test_receiver_without_one",
+            "test_clerks_find_those_who_can",
+        ),
     ),
     Mistake(
         "SK10",
@@ -409,7 +423,7 @@ HANDOVERS = [
                 """,
             ),
         ),
-        ("test_dead_replicas", "test_receiver_without_one"),
+        ("test_dead_replicas", "test_receiver_without_one", "test_clerks_find_those_who_can"),
     ),
     Mistake(
         "SK12",
@@ -439,7 +453,12 @@ HANDOVERS = [
                 """,
             ),
         ),
-        ("test_untouched_shards_go_on", "test_served_as_they_arrive", "test_kept_until_received"),
+        (
+            "test_untouched_shards_go_on",
+            "test_served_as_they_arrive",
+            "test_kept_until_received",
+            "test_lagging_server_hands_nothing_over",
+        ),
     ),
     Mistake(
         "SK14",
@@ -634,7 +653,7 @@ CLERKS = [
         "a clerk stays with one server of a group",
         "That server may be dead.",
         (Edit(CLERK, "self._asked[gid] = (asked + 1) % len(servers)", "pass"),),
-        ("test_dead_replicas", "test_any_server_may_die"),
+        ("test_dead_replicas", "test_any_server_may_die", "test_server_is_cut_off_after_answering"),
     ),
     Mistake(
         "",
@@ -750,7 +769,7 @@ CORNERS = [
                 """,
             ),
         ),
-        ("test_cut_off_server_of_the_old_group",),
+        ("test_cut_off_server_of_the_old_group", "test_nobody_serves_at_first"),
     ),
     Mistake(
         "",
