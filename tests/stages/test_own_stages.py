@@ -51,3 +51,9 @@ def test_a_checkpoint_can_consist_of_stages(tmp_path):
     course = read_course(str(tmp_path))
     expected = {test.test: test.points for test in catalogue(course, ["lab1"]) if test.stage <= 2}
     assert {test.test: test.points for test in catalogue(course, ["week1"])} == expected
+
+
+def test_a_checkpoint_may_name_a_stage_that_its_course_leaves_out(tmp_path):
+    """Release 0.8.0 had tests of `kvpaxos` in stage 5, and the edition has no suite `paxosrsm`."""
+    (tmp_path / "course.toml").write_text('edition = "mit2015"\ncheckpoints.week = ["lab2::stage4", "lab2::stage5"]\n')
+    assert {test.stage for test in catalogue(read_course(str(tmp_path)), ["week"])} == {4}

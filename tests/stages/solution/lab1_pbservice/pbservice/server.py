@@ -147,6 +147,8 @@ class PBServer:
         """Execute an operation of the primary."""
         if not self._is_backup_of(request.viewnum) or (STAGE >= 7 and not self.has_data):
             return Refused()
+        if STAGE < 7 and request.viewnum > 2:  # only the very first backup can do without a transfer
+            return Refused()
         self._execute(request.operation)
         return Done()
 

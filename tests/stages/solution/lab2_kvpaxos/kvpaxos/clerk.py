@@ -1,5 +1,6 @@
-"""The clerk: stages 5 to 7."""
+"""The clerk: stages 6 and 7."""
 
+import math
 from typing import Final
 
 from lab2_kvpaxos.stage import STAGE
@@ -34,11 +35,11 @@ class Clerk:
         await self._execute("append", key, value)
 
     async def _execute(self, kind: str, key: str, value: str) -> str:
-        if STAGE >= 6:
+        if STAGE >= 7:
             self.number += 1
             return await self._repeat(Operation(kind, key, value, self.client, self.number))
-        if STAGE >= 5:
-            return (await self.host.call(self.servers[0], Operation(kind, key, value))).value
+        if STAGE >= 6:
+            return (await self.host.call(self.servers[0], Operation(kind, key, value), math.inf)).value
         raise NotImplementedError(f"Clerk.{kind} is still to be written: lab2_kvpaxos/kvpaxos/clerk.py")
 
     async def _repeat(self, request: Operation) -> str:
@@ -47,5 +48,4 @@ class Clerk:
                 return (await self.host.call(self.servers[self.current], request, TIMEOUT)).value
             except CallFailed:
                 await self.host.sleep(PAUSE)
-                if STAGE >= 7:
-                    self.current = (self.current + 1) % len(self.servers)
+                self.current = (self.current + 1) % len(self.servers)

@@ -1,4 +1,4 @@
-"""A server of the key/value service: stages 5 and 6."""
+"""A server of the key/value service: stages 6 and 7."""
 
 from lab2_kvpaxos.stage import STAGE
 
@@ -19,7 +19,7 @@ class KVPaxos:
 
     async def run(self) -> None:
         """Start to answer requests."""
-        if STAGE >= 5:
+        if STAGE >= 6:
             await self.rsm.open()
             await self.host.serve({**self.rsm.handlers, Operation: self.rsm.submit})
             return
@@ -30,7 +30,7 @@ class KVPaxos:
         old = self.values.get(op.key, "")
         if op.kind == "get":
             return Value(old)
-        if STAGE >= 6:
+        if STAGE >= 7:
             if op.number <= self.last_executed.get(op.client, 0):
                 return Value("")
             self.last_executed[op.client] = op.number

@@ -1,4 +1,4 @@
-"""The state machine of a group. It applies the next configuration only when no shard is arriving."""
+"""The state machine of a group. It applies the next configuration only when no shard is arriving (stage 8)."""
 
 from typing import NamedTuple
 
@@ -32,7 +32,7 @@ class Group:
         match op:
             case ClientOp():
                 return self.stores[op.shard].execute(op) if self._serves(op.shard) else WrongGroup()
-            case Configure(config) if config.num == self.config.num + 1 and not self.arriving:
+            case Configure(config) if config.num == self.config.num + 1 and self.is_ready():
                 self._configure(config)
             case Install(move, store) if move in self.arriving:
                 del self.arriving[move]
@@ -41,20 +41,26 @@ class Group:
                 self.leaving.pop(move, None)
         return None
 
+    def is_ready(self) -> bool:
+        """Whether the group may apply the next configuration."""
+        return STAGE < 8 or not self.arriving
+
     def _serves(self, shard: int) -> bool:
         return shard in self.stores and self.config.shards[shard] == self.gid
 
     def _configure(self, config: Config) -> None:
         self.config = config
-        if STAGE >= 8 and not config.groups:
+        if STAGE >= 7 and not config.groups:
             return
         for shard, new in enumerate(config.shards):
             old = self.placement.shards[shard] if self.placement.groups else NOBODY
             if old != new and self.gid in (old, new):
-                self._begin_move(MoveId(config.num, shard), old, new)
+                self._begin_move(MoveId(config.num if STAGE >= 7 else 0, shard), old, new)
         self.placement = config
 
     def _begin_move(self, move: MoveId, old: int, new: int) -> None:
+        if STAGE < 7 and new == self.gid and move.shard in self.since:
+            raise NotImplementedError("a shard that comes back is still to be written: lab3_shardkv/shardkv/core.py")
         self.since[move.shard] = move.num
         if old == NOBODY:
             self.stores[move.shard] = Store({}, {})

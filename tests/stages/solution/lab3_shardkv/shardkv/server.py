@@ -30,7 +30,9 @@ class ShardKV:
         if STAGE < 5:
             raise NotImplementedError("the server is still to be written: lab3_shardkv/shardkv/server.py")
         handlers: Handlers = {Execute: self.execute, Fetch: self.fetch, HasArrived: self.has_arrived}
-        await self.host.serve({**self.rsm.handlers, **handlers, GetShards: self.get_shards})
+        if STAGE >= 9:
+            handlers = {**handlers, GetShards: self.get_shards}
+        await self.host.serve({**self.rsm.handlers, **handlers})
         self.host.spawn(every(self.host, PAUSE, self._follow_masters))
         if STAGE >= 6:
             self.host.spawn(every(self.host, PAUSE, self._receive_shards))
@@ -54,7 +56,7 @@ class ShardKV:
         return NotYet() if is_missing else Done()
 
     async def _follow_masters(self) -> None:
-        while not self.group.arriving:
+        while self.group.is_ready():
             num = self.group.config.num + 1
             config = await self.masters.query(num)
             if config.num != num:

@@ -2,8 +2,6 @@
 
 from typing import Literal
 
-from lab3_shardkv.stage import STAGE
-
 from common.protocol import Value
 from common.wire import Record, Reply, Request
 
@@ -46,4 +44,4 @@ class Store(Reply):
 
     def export(self) -> "Store":
         """Return the data for the shard's new group."""
-        return Store(dict(self.values), dict(self.executed) if STAGE >= 7 else {})
+        return Store(dict(self.values), dict(self.executed))
