@@ -1,21 +1,9 @@
 """The manifests list each test once, and the assignments follow their stages."""
 
-import re
-
 import pytest
 
-from labs import starter
 from labs.runner.selection import select
-from tests.stages.solutions import course_of
-
-LABS = ["lab1", "lab2", "lab3"]
-EDITIONS = ["", "eecs491", "mit2015"]
-
-
-def sections(course, lab, folder):
-    """Return the sections of the assignment about stages, from after the word "Stage" in their headings."""
-    text = (starter.new(course, lab, folder) / "README.md").read_text()
-    return [section.partition("\n## ")[0] for section in text.split("\n## Stage ")[1:]]
+from tests.stages.solutions import EDITIONS, LABS, course_of, sections, stages_of_rules
 
 
 @pytest.mark.parametrize("lab", LABS)
@@ -43,10 +31,6 @@ def test_each_stage_has_its_section(lab, edition, tmp_path):
 @pytest.mark.parametrize("lab", LABS)
 def test_each_rule_stands_once_and_no_later_than_its_first_test(lab, edition, tmp_path):
     course = course_of(edition)
-    stage_of = {}
-    for number, section in enumerate(sections(course, lab, tmp_path), start=1):
-        for rule in re.findall(r"^- \*\*([A-Z]\d+)\.\*\*", section, re.MULTILINE):
-            assert rule not in stage_of
-            stage_of[rule] = number
+    stage_of = stages_of_rules(sections(course, lab, tmp_path))
     needs = [(item, rule) for item in select(course, [lab]) for rule in set(item.grade.rules) - item.dropped_rules]
     assert [(item.key, rule) for item, rule in needs if stage_of[rule] > item.position.stage] == []

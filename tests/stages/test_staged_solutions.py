@@ -5,10 +5,8 @@ import re
 import pytest
 
 from labs.course import ENVIRONMENT_VARIABLE
-from labs.runner.options import TestOptions as Options
 from labs.runner.selection import select
-from labs.simulation.worker_pool import SimWorker
-from tests.stages.solutions import HERE, course_of, write_solution
+from tests.stages.solutions import HERE, course_of, failures_in
 
 pytestmark = pytest.mark.usefixtures("forked_workers")
 
@@ -43,16 +41,10 @@ def failures(course, lab, written, stage, folder, earlier_of=(), seeds=(1,)):
 
     It gets the tests of `stage`, and also the earlier tests of the suites in `earlier_of`.
     """
-    write_solution(course, lab, written, folder)
-    options = Options(course=course, submission=folder, world="sim")
     items = sorted(select(course, [lab]), key=lambda item: item.position)
-    with SimWorker() as worker:
-        for item in items:
-            if item.position.stage == stage or (item.position.stage < stage and item.suite.name in earlier_of):
-                *_, last = worker.run(item.job(options, seeds, until_failure=True, digests=False, failed_twice=False))
-                assert last.finding.cause not in ("crash", "not loaded"), last.message
-                if last.status != "passed":
-                    yield f"{item.key}: {last.message}"
+    earlier = [item for item in items if item.position.stage < stage and item.suite.name in earlier_of]
+    own = [item for item in items if item.position.stage == stage]
+    yield from failures_in(earlier + own, course, lab, written, folder, seeds)
 
 
 @pytest.mark.slow
