@@ -36,8 +36,7 @@ def shortened(line: str) -> str:
 def test_lab_up_accepts_the_commands_of_the_questions(tmp_path: Path, lab: str) -> None:
     """Catches a question that names a command or a server that no longer exists, or a clerk that is busy."""
     section = SECTION.search((ROOT / ASSIGNMENTS[lab] / "README.md").read_text())
-    if section is None:
-        pytest.skip("the assignment has no questions")
+    assert section
     assert f"./lab up {lab} --submission mine\n" in section[1]
     sessions = sessions_in(section[1])
     assert len(sessions) in (3, 4)
@@ -48,3 +47,4 @@ def test_lab_up_accepts_the_commands_of_the_questions(tmp_path: Path, lab: str) 
         done = up(folder, lab, *map(shortened, lines))
         errors = re.findall(r"(?m)^! [^(\n]*[^( \n]", done.stdout)
         assert errors == EXPECTED_ERRORS.get((lab, number), []), f"question {number}:\n{done.stdout}"
+        assert "0 requests are sent" not in done.stdout
