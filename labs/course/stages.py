@@ -13,6 +13,8 @@ class LabStage(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     title: str
     tests: Annotated[tuple[str, ...], msgspec.Meta(min_length=1)]
     """Names of the form `SUITE::TEST`, `SUITE::PART` or `SUITE`, in the order in which students should pass them."""
+    moved_from: tuple[int, ...] = ()
+    """Stages that had some of these tests in a release. If the name of one has no test left, it means this stage."""
 
 
 class StagePosition(NamedTuple):

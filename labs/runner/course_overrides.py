@@ -37,7 +37,7 @@ class CourseTests:
         self._apply(settings)
         self.checkpoints: dict[str, list[GradedItem]] = {}
         for checkpoint, names in settings.checkpoints.items():
-            self.checkpoints[checkpoint] = [item for name in names for item in self._in_checkpoint(name)]
+            self.checkpoints[checkpoint] = [item for name in names for item in self._kept(name)]
 
     def _apply(self, settings: CourseSettings) -> None:
         """Leave out tests, and then assign points.
@@ -62,6 +62,19 @@ class CourseTests:
         """Whether the course does not use this test."""
         lacks_a_rule = item.is_generated and not item.dropped_rules.isdisjoint(item.grade.rules)
         return lacks_a_rule or item.id in self._left_out
+
+    def current_name(self, name: str) -> str:
+        """Return `name`, unless it is a stage whose tests in this course have all moved. Then return their new stage."""
+        scope, _, word = name.partition("::")
+        word = word.lower()
+        for lab in self._course.labs:
+            for number, stage in enumerate(lab.stages, start=1):
+                if word in (f"stage{old}" for old in stage.moved_from) and scope in (*lab.names, lab.package):
+                    kept = [item for item in resolve_name(self._course, scope) if not self.is_left_out(item)]
+                    stages = {item.stage_name for item in kept}
+                    if word not in stages and f"stage{number}" in stages:
+                        return f"{scope}::stage{number}"
+        return name
 
     def grade(self, item: GradedItem) -> GradingInfo:
         """Return `item.grade` with this course's settings: the test's points, and whether it is essential."""
@@ -162,16 +175,6 @@ class CourseTests:
             raise self._error(f"{name!r} is left out, so it cannot have points or be in a checkpoint.")
         return kept
 
-    def _in_checkpoint(self, name: str) -> list[GradedItem]:
-        """Return the tests that a name adds to a checkpoint.
-
-        A stage may add none: a new release can move its tests, and that must not make a running course's file invalid.
-        """
-        named = self._named(name)
-        if any(name.partition("::")[2].lower() == item.stage_name for item in named if item.stage_name):
-            return [item for item in named if not self.is_left_out(item)]
-        return self._kept(name)
-
     def _named(self, name: str, generated: bool = False) -> list[GradedItem]:
         scope = name.partition("::")[0]
         known_names = [lab_name for lab in self._course.labs for lab_name in sorted(lab.names)]
@@ -179,7 +182,7 @@ class CourseTests:
         if scope not in known_names and scope not in packages:
             raise self._error(f"{name!r} names no test. {suggestion(scope, known_names)}")
         try:
-            return resolve_name(self._course, name, generated)
+            return resolve_name(self._course, self.current_name(name), generated)
         except BadUsage as error:
             raise self._error(str(error)) from None
 

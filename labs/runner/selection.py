@@ -214,6 +214,7 @@ def _resolve(course: Course, target: str, strict: bool) -> tuple[list[Path], lis
     if target in tests.checkpoints:
         return [item.file for item in tests.checkpoints[target]], tests.checkpoints[target]
     target = re.sub(r"(::test\w*)\[[\w-]+\]$", r"\1", target)  # the id of a result may end with its world
+    target = tests.current_name(target)
     scope, _, word = target.partition("::")
     try:
         files = _files(course, target, strict)

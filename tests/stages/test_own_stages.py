@@ -53,7 +53,14 @@ def test_a_checkpoint_can_consist_of_stages(tmp_path):
     assert {test.test: test.points for test in catalogue(course, ["week1"])} == expected
 
 
-def test_a_checkpoint_may_name_a_stage_that_its_course_leaves_out(tmp_path):
-    """Release 0.8.0 had tests of `kvpaxos` in stage 5, and the edition has no suite `paxosrsm`."""
-    (tmp_path / "course.toml").write_text('edition = "mit2015"\ncheckpoints.week = ["lab2::stage4", "lab2::stage5"]\n')
-    assert {test.stage for test in catalogue(read_course(str(tmp_path)), ["week"])} == {4}
+@pytest.mark.parametrize(
+    ("edition", "name", "stage"),
+    [("", "lab2::stage5", 5), ("", "kvpaxos::stage5", 6), ("", "paxosrsm::stage7", 5), ("mit2015", "lab2::stage5", 6)],
+)
+def test_a_released_name_of_a_stage_follows_its_tests_if_all_have_moved(tmp_path, edition, name, stage):
+    settings = f'edition = "{edition}"\ncheckpoints.week = ["{name}"]\npoints."{name}" = 7\n'
+    (tmp_path / "course.toml").write_text(settings)
+    for target in (name, "week"):
+        tests = catalogue(read_course(str(tmp_path)), [target])
+        assert {test.stage for test in tests} == {stage}
+        assert sum(test.points for test in tests) == pytest.approx(7)
