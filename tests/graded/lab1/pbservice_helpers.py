@@ -4,6 +4,7 @@ import asyncio
 import math
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
+from itertools import pairwise
 from typing import Final
 
 from viewservice_helpers import check_number
@@ -30,6 +31,11 @@ VIEW_WITHIN: Final = 5.0
 """Seconds within which the view must change after a server starts or dies, unless `Service.intervals` is set."""
 A_WHILE: Final = 1.5
 """Seconds for which a test waits to see that an operation is not answered."""
+MOST_CALLS: Final = 500
+"""Calls per second that a server or clerk may make to another when it has nothing new to send (rule B6 of lab 1).
+
+A loop with a pause of 10 ms makes a fifth of that.
+"""
 UNCHANGED: Final = "that value was read before the primary was killed, and nobody has written since"
 """The hint for a value that the former backup must have, too."""
 OLD_PRIMARY: Final = "ck-old can reach only pb-1, which is no longer primary"
@@ -424,6 +430,43 @@ def expect_longer(ck: Clerk, key: str, came: str, before: str) -> None:
         expect_equal(what, came[: len(before)], before, "it read that before, and Appends only add to the end")
 
 
+async def count_calls(cluster: Cluster, seconds: float, *links: tuple[str, str]) -> list[float]:
+    """Count calls for this many seconds, and return the calls per second on each link."""
+    before = [cluster.calls(dst, src) for src, dst in links]
+    began = cluster.now()
+    await cluster.sleep(seconds)
+    return [
+        (cluster.calls(dst, src) - old) / (cluster.now() - began) for old, (src, dst) in zip(before, links, strict=True)
+    ]
+
+
+async def expect_pauses(cluster: Cluster, links: list[tuple[str, str]], when: str) -> None:
+    """Watch these tapped links for a second, and check that no caller retries without a pause.
+
+    If calls are slow, as in the simulation, even a loop without a pause stays below `MOST_CALLS`. So a busy caller must
+    also be quiet for 1 / `MOST_CALLS` seconds at least once in five calls.
+    """
+    times: dict[str, list[float]] = {src: [] for src, _ in links}
+
+    def note_time(message: Message) -> bool:
+        if (message.src, message.dst) in links:
+            times[message.src].append(cluster.now())
+        return False
+
+    watching = cluster.trap_if(note_time, holds=False)
+    rates = dict(zip(links, await count_calls(cluster, 1.0, *links), strict=True))
+    watching.close()
+    for (src, dst), rate in rates.items():
+        calls = sum(rates[link] for link in links if link[0] == src)
+        pauses = sum(later - earlier >= 1 / MOST_CALLS for earlier, later in pairwise(times[src]))
+        what = f"{src} called {dst} {math.ceil(rate)} times a second {when}"
+        with about(servers=[src, dst]):
+            if rate > MOST_CALLS:
+                raise AssertionError(f"{what}, expected {MOST_CALLS} at most: {src} has to pause before it tries again")
+            if rate > MOST_CALLS / 5 and pauses < calls / 5:
+                raise AssertionError(f"{what}, one call right after the other: it has to pause before it tries again")
+
+
 async def concurrent_appends(cluster: Cluster, service: Service, clients: int, count: int) -> None:
     """Let several clerks append at the same time. Then both replicas must have each token once, in the same order."""
     clerks = [await service.clerk(f"ck-{number}") for number in range(clients)]
@@ -475,9 +518,9 @@ async def two_clerks(cluster: Cluster, servers: int, second_backup: bool = False
     return service, ck_old, ck_new
 
 
-async def clerk_of_old_primary(service: Service) -> Clerk:
-    """Start another clerk like the first of `two_clerks`, for `ask_for_a_new_key`."""
-    ck = await service.clerk("ck-old-2")
+async def clerk_of_old_primary(service: Service, number: int = 2) -> Clerk:
+    """Start another clerk like the first of `two_clerks`."""
+    ck = await service.clerk(f"ck-old-{number}")
     await service.check(ck, "a", "1")
     service.corner(ck, "pb-1")
     return ck

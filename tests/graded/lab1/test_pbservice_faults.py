@@ -5,24 +5,26 @@ The starting state is the same as in `test_pbservice.py`.
 
 import asyncio
 import math
-from collections.abc import Awaitable
-from itertools import pairwise
-from typing import Final
+from collections.abc import Awaitable, Sequence
 
 from pbservice_helpers import (
     A_WHILE,
+    MOST_CALLS,
     OLD_PRIMARY,
     UNCHANGED,
     VIEW_WITHIN,
     Service,
     about_view,
+    acknowledges,
     ask_for_a_new_key,
     clerk_of_old_primary,
     concurrent_appends,
+    count_calls,
     crash_and_restart,
     delayed_get,
     expect_letters,
     expect_longer,
+    expect_pauses,
     expect_tokens,
     expect_value,
     not_stale,
@@ -52,11 +54,6 @@ from labs.testing import (
 
 SUITE = "pbservice"
 
-MOST_CALLS: Final = 500
-"""Calls per second that a server or clerk may make to another when it has nothing new to send (rule B6 of lab 1).
-
-A loop with a pause of 10 ms makes a fifth of that.
-"""
 
 # --- unreliable servers and crashes -----------------------------------------------------------------------------------
 
@@ -285,8 +282,12 @@ async def test_ping_confirms_no_get(cluster: Cluster) -> None:
     First, pb-1 and pb-2 hear nothing from each other for half a second, but both keep pinging. A Get must wait. Then
     pb-1 is paused while it waits for the reply to a Ping, which still names it as primary. pb-2 takes over, and a=111
     is written there. When pb-1 resumes, it finds the old reply and a new Get, and can reach no other server.
+
+    In the simulation, pb-1 then gets two more Gets: one of a key that it has never had, and one after it has heard that
+    it is now backup. That part does not count for points.
     """
     service, ck_old, ck_new = await two_clerks(cluster, 2)
+    late_clerks = [await clerk_of_old_primary(service, number) for number in (2, 3)] if cluster.world == "sim" else []
     for name in service.servers:
         cluster.tap(name, sources=service.servers)
     await cluster.sleep(PING_INTERVAL)  # until calls that do not pass these taps have ended
@@ -319,6 +320,29 @@ async def test_ping_confirms_no_get(cluster: Cluster) -> None:
     with catches(wrong="a primary that trusts its last Ping instead of asking its backup."):
         await not_stale(cluster, get, "1", "pb-1 was replaced while it was paused, and could not reach pb-2")
     cluster.cancel(get)
+    # `test_pings_that_hang` and `test_backup_executes_nothing_by_itself` give the points for this, but need a transfer.
+    if cluster.world == "sim":
+        await ask_replaced_primary(service, ck_new, *late_clerks)
+
+
+async def ask_replaced_primary(service: Service, ck_new: Clerk, first: Clerk, second: Clerk) -> None:
+    """Check that pb-1, whose Pings are held, denies no new key: neither before nor after it hears of its new role."""
+    cluster = service.cluster
+
+    async def ask(ck: Clerk, hint: str) -> None:
+        get = cluster.spawn(ck.get("new"))
+        if await cluster.finishes(get, A_WHILE):
+            expect_value(ck, "new", get.result(), "1", f"{ck.name} can reach only pb-1, {hint}")
+        cluster.cancel(get)
+
+    await service.put(ck_new, "new", "1")
+    with catches(lost="a primary that answers a Get of a key that it does not have without asking its backup."):
+        await ask(first, "which is no longer primary")
+    cluster.cut("pb-2", "pb-1")  # a transfer would give pb-1 the right answer
+    cluster.release("pb-1", "vs")
+    await cluster.sleep(DEAD_PINGS * PING_INTERVAL)
+    with catches(lost="a server that answers clerks even when it is not primary."), about(rules="B4"):
+        await ask(second, "which has heard that it is no longer primary")
 
 
 async def check_old_append(service: Service, ck: Clerk, answered: bool, by_whom: str) -> None:
@@ -483,7 +507,8 @@ async def test_clerk_keeps_trying(cluster: Cluster) -> None:
 
     The clerk sends a request before there is any server. Later it cannot reach the primary for five seconds, and after
     the first of them not the view service either. Looks for: a clerk that gives up; a clerk that retries without a
-    pause, because the view has no primary or because a call has failed.
+    pause, because the view has no primary or because a call has failed. In the simulation, a second
+    outage of twelve seconds shows whether the pauses keep growing. That part does not count for points.
     """
     service = Service(cluster)
     await service.start_view_server()
@@ -506,6 +531,14 @@ async def test_clerk_keeps_trying(cluster: Cluster) -> None:
     cluster.heal()
     value = await service.finish(get, 'Get("a") by ck-1, which had been cut off for 5 s,')
     expect_value(ck, "a", value, "1")
+    # `test_long_outage` gives the points for this, but needs a new backup. Without B12, B6 has no limit for a pause.
+    if cluster.world == "sim" and cluster.has_rule("B12"):
+        for name in ("vs", "pb-1"):
+            cluster.tap(name, Faults(request_lost=1.0), sources=["ck-1"])
+        get = cluster.spawn(ck.get("k"))
+        with catches(wrong="a clerk whose pauses keep doubling."):
+            await expect_steady_retries(cluster, ck, ("vs", "pb-1"))
+        cluster.cancel(get)
 
 
 @graded(part="B+", points=0.5, within=60.0, rules="B12 B7", symptom="wrong")
@@ -632,6 +665,9 @@ async def test_lost_pings(cluster: Cluster) -> None:
     The Pings of the primary are lost for less than two intervals, and then those of the backup. First the lost Pings
     fail at once, and then they just get no reply. If a server pings once per interval, the view server never misses
     five of its Pings in a row.
+
+    In the simulation, the backup then dies, and a reply with the old view reaches the primary late. Its next Pings must
+    have the number of the new view. That part does not count for points.
     """
     service = await Service.start(cluster, 2)
     await service.put(await service.clerk("ck-1"), "a", "1")
@@ -641,6 +677,31 @@ async def test_lost_pings(cluster: Cluster) -> None:
         for silent in (False, True):
             for part in ("primary", "backup"):
                 await expect_to_stay(service, part, silent)
+    # `test_late_replies_to_pings` gives the points for this, but needs a transfer.
+    if cluster.world == "sim" and cluster.has_rule("B9") and cluster.parameters.get("acknowledges_at_once", True):
+        await expect_newest_number(service)
+
+
+async def expect_newest_number(service: Service) -> None:
+    """Kill pb-2. Check that pb-1 keeps pinging with the new number after a late reply with the view before."""
+    cluster = service.cluster
+    late = await overtaken_reply(service, cluster.kill("pb-2"), "pb-1", "")
+    if late is None:
+        return
+    view = await service.view()
+    await deliver_late_reply(cluster, late)
+    pings = cluster.trap("pb-1", "vs", "Ping", count=math.inf, holds=False)
+    await cluster.sleep(3 * PING_INTERVAL)
+    pings.close()
+    if pings.caught and not any(acknowledges(ping, view) for ping in pings.caught):
+        with (
+            catches(wrong="a server that enters every view that differs from its own, even an older one."),
+            about(servers=["pb-1", "vs"], rules="B9 A1"),
+        ):
+            raise AssertionError(
+                f"pb-1 sent Ping({pings.caught[-1].text()}), expected the number {view.viewnum}: it had heard of view "
+                f"{view.viewnum} before a late reply with the view before arrived"
+            )
 
 
 async def overtaken_reply(service: Service, change: Awaitable[object], primary: str, backup: str) -> Message | None:
@@ -674,6 +735,14 @@ async def overtaken_reply(service: Service, change: Awaitable[object], primary: 
     return late
 
 
+async def deliver_late_reply(cluster: Cluster, late: Message) -> None:
+    """Deliver a late reply to a Ping. The replies to all further Pings of that server are lost."""
+    cluster.tap("vs", Faults(reply_lost=1.0), sources=[late.src])
+    await cluster.sleep(PING_INTERVAL / 5)  # until the newer replies have arrived
+    late.release()
+    await cluster.sleep(PING_INTERVAL / 5)
+
+
 async def put_after_reply(service: Service, ck: Clerk, key: str, late: Message | None) -> None:
     """Deliver a late reply to a Ping, and put a value before the next reply can correct the server's view.
 
@@ -681,10 +750,7 @@ async def put_after_reply(service: Service, ck: Clerk, key: str, late: Message |
     """
     cluster = service.cluster
     if late:
-        cluster.tap("vs", Faults(reply_lost=1.0), sources=[late.src])
-        await cluster.sleep(PING_INTERVAL / 5)  # until the newer replies have arrived
-        late.release()
-        await cluster.sleep(PING_INTERVAL / 5)
+        await deliver_late_reply(cluster, late)
     put = cluster.spawn(ck.put(key, "1"))
     if not await cluster.finishes(put, 2 * PING_INTERVAL):
         cluster.untap("vs")
@@ -726,41 +792,19 @@ async def test_late_replies_to_pings(cluster: Cluster) -> None:
 # --- number of calls -------------------------------------------------------------------------------------------------
 
 
-async def count_calls(cluster: Cluster, seconds: float, *links: tuple[str, str]) -> list[float]:
-    """Count calls for this many seconds, and return the calls per second on each link."""
-    before = [cluster.calls(dst, src) for src, dst in links]
-    began = cluster.now()
-    await cluster.sleep(seconds)
-    return [
-        (cluster.calls(dst, src) - old) / (cluster.now() - began) for old, (src, dst) in zip(before, links, strict=True)
-    ]
-
-
-async def expect_pauses(cluster: Cluster, links: list[tuple[str, str]], when: str) -> None:
-    """Watch these tapped links for a second, and check that no caller retries without a pause.
-
-    If calls are slow, as in the simulation, even a loop without a pause stays below `MOST_CALLS`. So a busy caller must
-    also be quiet for 1 / `MOST_CALLS` seconds at least once in five calls.
-    """
-    times: dict[str, list[float]] = {src: [] for src, _ in links}
-
-    def note_time(message: Message) -> bool:
-        if (message.src, message.dst) in links:
-            times[message.src].append(cluster.now())
-        return False
-
-    watching = cluster.trap_if(note_time, holds=False)
-    rates = dict(zip(links, await count_calls(cluster, 1.0, *links), strict=True))
-    watching.close()
-    for (src, dst), rate in rates.items():
-        calls = sum(rates[link] for link in links if link[0] == src)
-        pauses = sum(later - earlier >= 1 / MOST_CALLS for earlier, later in pairwise(times[src]))
-        what = f"{src} called {dst} {math.ceil(rate)} times a second {when}"
-        with about(servers=[src, dst]):
-            if rate > MOST_CALLS:
-                raise AssertionError(f"{what}, expected {MOST_CALLS} at most: {src} has to pause before it tries again")
-            if rate > MOST_CALLS / 5 and pauses < calls / 5:
-                raise AssertionError(f"{what}, one call right after the other: it has to pause before it tries again")
+async def expect_steady_retries(cluster: Cluster, ck: Clerk, names: Sequence[str]) -> None:
+    """Watch ck-1 for twelve seconds while its requests to these servers are lost. It must keep trying, with pauses."""
+    for second in range(0, 12, 3):
+        rate = max(await count_calls(cluster, 3.0, *(("ck-1", name) for name in names)))
+        if rate == 0.0:
+            with about(asked=ck.name, key="k"):
+                raise AssertionError(f"ck-1 sent no request between {second} and {second + 3} s after it was cut off")
+        if rate > MOST_CALLS:
+            with about(servers=[ck.name]):
+                raise AssertionError(
+                    f"ck-1 called one server {math.ceil(rate)} times a second while it was cut off, "
+                    f"expected {MOST_CALLS} at most: it has to pause before it tries again"
+                )
 
 
 @graded(part="B+", points=0.5, within=60.0, rules="B6 B7")
@@ -854,17 +898,7 @@ async def test_long_outage(cluster: Cluster) -> None:
     for name in names:
         cluster.tap(name, Faults(request_lost=1.0), sources=["ck-1"])
     get = cluster.spawn(ck.get("k"))
-    for second in range(0, 12, 3):
-        rate = max(await count_calls(cluster, 3.0, *(("ck-1", name) for name in names)))
-        if rate == 0.0:
-            with about(asked=ck.name, key="k"):
-                raise AssertionError(f"ck-1 sent no request between {second} and {second + 3} s after it was cut off")
-        if rate > MOST_CALLS:
-            with about(servers=[ck.name]):
-                raise AssertionError(
-                    f"ck-1 called one server {math.ceil(rate)} times a second while it was cut off, "
-                    f"expected {MOST_CALLS} at most: it has to pause before it tries again"
-                )
+    await expect_steady_retries(cluster, ck, names)
     cluster.untap("vs")
     unanswered = cluster.trap("ck-1", "vs")
     await unanswered.next(3.0)
