@@ -140,7 +140,8 @@ async def test_calls_while_cut_off(cluster: Cluster) -> None:
     """A proposer that reaches nobody pauses before it retries.
 
     px-0 has proposed before, and px-4 has not. Both propose while everything that they send is lost. Their calls fail
-    at once.
+    at once. In the simulation, px-0 then proposes during an outage of forty seconds, and must never pause for ten. That
+    part does not count for points.
     """
     most = 300
     peers = await Peers.start(cluster, 5)
@@ -168,6 +169,22 @@ async def test_calls_while_cut_off(cluster: Cluster) -> None:
     with catches(hang="a proposer that does not retry, or that pauses too long."):
         for number in (0, 4):
             await peers.until_decided(1 + number, among=[f"px-{number}"])
+    # `test_heal_is_noticed` gives the points for this, but needs the key/value service.
+    if cluster.world == "sim":
+        await expect_short_pauses(cluster, peers)
+
+
+async def expect_short_pauses(cluster: Cluster, peers: Peers) -> None:
+    """Check that px-0 keeps trying in a new instance while all its requests are lost."""
+    for name in peers.names[1:]:
+        cluster.tap(name, Faults(request_lost=1.0), sources=["px-0"])
+    await peers.propose(0, 6, "alone")
+    for second in range(0, 40, 10):
+        before = cluster.calls_among(peers.names)["px-0"]
+        await cluster.sleep(10.0)
+        if cluster.calls_among(peers.names)["px-0"] == before:
+            with catches(wrong="a proposer whose pauses keep doubling."), about(servers=["px-0"], instance=6):
+                raise AssertionError(f"px-0 sent no request between {second} and {second + 10} s after it was cut off")
 
 
 @graded(part="A+", points=0.5, within=90.0, rules="A9")
@@ -557,6 +574,9 @@ async def test_dead_minority(cluster: Cluster) -> None:
     There are two separate groups: the four peers px-0 to px-3, and the five peers py-0 to py-4. Looks for: a proposer
     that waits for more votes than a majority; a proposer that treats half of the peers as a majority; a proposer that
     needs fewer votes when some peers are dead.
+
+    In the simulation, three more peers then hear nothing from each other for ten seconds, and must decide nothing. That
+    part does not count for points.
     """
 
     async def shrink(peers: Peers) -> None:
@@ -575,6 +595,14 @@ async def test_dead_minority(cluster: Cluster) -> None:
 
     groups = [await Peers.start(cluster, 4), await Peers.start(cluster, 5, prefix="py")]
     await cluster.gather(*map(shrink, groups))
+    # `test_silence_is_no_vote` and `test_dead_majority` give the points for this, but need code of later stages.
+    if cluster.world == "sim":
+        peers = await Peers.start(cluster, 3, prefix="pz")
+        await peers.propose(0, 0, "all")  # a leader may now skip its Prepares, so that its Accepts will hang
+        await peers.until_decided(0)
+        with cluster.silence(peers.names), catches(wrong="a proposer that counts a timeout as a promise or a vote."):
+            await peers.propose(0, 1, "alone")
+            await peers.expect_undecided(1, "no other peer has replied to pz-0", 10 * A_WHILE)
 
 
 @graded(part="A+", points=0.5, within=120.0, rules="A8 A13")

@@ -374,6 +374,9 @@ async def test_replica_sleeps(cluster: Cluster) -> None:
 
     rsm-0 is paused (SIGSTOP) for more than a second while it works on ten operations. Looks for: replicas that wait for
     rsm-0; a replica that ignores the decisions that were made during its pause.
+
+    In the simulation, each replica in turn is then paused while the others get operations. That part does not count for
+    points.
     """
     replicas = await Replicas.start(cluster, 3)
     await replicas.answer_all(0, count=5)
@@ -387,6 +390,15 @@ async def test_replica_sleeps(cluster: Cluster) -> None:
     for task in asleep:
         await replicas.finish(task, "an operation submitted to rsm-0, after it had resumed")
     await replicas.expect_count(39)
+    # `test_any_server_may_hang` gives the points for this, but needs the key/value service.
+    if cluster.world == "sim":
+        for hanging, name in enumerate(replicas.names):
+            await cluster.sleep(A_WHILE / 5)  # with no agreement under way, only a Submit can show that a replica hangs
+            cluster.pause(name)
+            with catches(hang="a replica that passes operations to a leader, and does not notice that it hangs."):
+                for number in ((hanging + 1) % 3, (hanging + 2) % 3):  # the first may become the next leader
+                    await replicas.answer(number, f"at rsm-{number} while {name} hangs")
+            cluster.resume(name)
 
 
 @graded(part="B+", points=1, within=90.0, rules="B6", symptom="wrong")

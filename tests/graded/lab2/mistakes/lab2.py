@@ -295,7 +295,7 @@ PROPOSERS = [
                 "if seq < self.minimum or seq in self.wanted:",
             ),
         ),
-        ("test_nothing_to_agree_on",),
+        ("test_nothing_to_agree_on", "test_rpc_count"),
     ),
     Mistake(
         "PX3",
@@ -624,7 +624,7 @@ LEARNERS = [
                 """,
             ),
         ),
-        ("test_hanging_minority",),
+        ("test_hanging_minority", "test_single_proposer"),
     ),
 ]
 
@@ -929,7 +929,7 @@ REPLICAS = [
             Edit(PAXOS, "LAST_PAUSE: Final = 0.1", "LAST_PAUSE: Final = 1000.0"),
             Edit(CLERK, "OPERATION_TIMEOUT: Final = 1.0", "OPERATION_TIMEOUT: Final = 1000.0"),
         ),
-        ("test_heal_is_noticed",),
+        ("test_heal_is_noticed", "test_calls_while_cut_off"),
     ),
     Mistake(
         "KV24",
@@ -1340,7 +1340,7 @@ SITUATIONS = [
                 """,
             ),
         ),
-        ("test_nothing_to_agree_on",),
+        ("test_nothing_to_agree_on", "test_rpc_count"),
     ),
     Mistake(
         "",
@@ -1572,7 +1572,7 @@ SITUATIONS = [
                 """,
             ),
         ),
-        ("test_dead_majority",),
+        ("test_dead_majority", "test_dead_minority"),
     ),
 ]
 
