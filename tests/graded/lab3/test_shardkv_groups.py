@@ -2,7 +2,7 @@
 
 from shardkv_helpers import LARGE, A, B, C, Service, ServiceWithoutTies
 
-from labs.testing import A_WHILE, Cluster, about, catches, graded, random_text
+from labs.testing import A_WHILE, Clerk, Cluster, about, catches, graded, random_text
 
 SUITE = "shardkv"
 
@@ -13,6 +13,9 @@ async def test_one_group(cluster: Cluster) -> None:
 
     The only group joins. One clerk puts and appends to a key in each shard, and another clerk reads them. Looks for: a
     group that does not learn its first configuration, or that waits for the data of shards that nobody had before.
+
+    In the simulation, a clerk then restarts and appends again. After that, each master in turn hangs, together with one
+    server of the group. That part does not count for points.
     """
     service = await Service.start(cluster, 1)
     await service.join(A)
@@ -22,6 +25,35 @@ async def test_one_group(cluster: Cluster) -> None:
     for key in service.keys:
         await service.append(writer, key, "+")
     await service.check_all(reader, {key: f"{key}+" for key in service.keys})
+    # `test_retry_after_several_moves` and `test_clerks_find_those_who_can` give the points for this, but move shards.
+    if cluster.world == "sim" and cluster.has_rule("A9"):
+        await append_after_restart(service, writer, reader)
+    if cluster.world == "sim" and cluster.has_rule("A13"):
+        await hang_in_turn(service, reader)
+
+
+async def append_after_restart(service: Service, writer: Clerk, reader: Clerk) -> None:
+    """Check that a clerk that has restarted is a new client."""
+    await service.put(writer, "restart", "1")
+    await service.cluster.kill(writer.name)
+    await service.cluster.restart(writer.name)
+    await service.append(writer, "restart", "2")
+    with catches(lost="a restarted clerk that keeps its name, but numbers its requests from 1."), about(rules="B1"):
+        await service.check(reader, "restart", "12", f"{writer.name} appended the 2 after its restart")
+
+
+async def hang_in_turn(service: Service, old: Clerk) -> None:
+    """Check that an old clerk and a new one are answered, whichever master and whichever server hang."""
+    cluster = service.cluster
+    await service.put(old, "hang", "1")
+    for number, hanging in enumerate(zip(service.masters, service.groups[A], strict=True)):
+        for name in hanging:
+            cluster.pause(name)
+        with catches(hang="a clerk that waits for a hanging server or master."), about(rules="A13 B8"):
+            for ck in (old, await service.clerk(f"ck-new-{number}")):
+                await service.check(ck, "hang", "1", f"{' and '.join(hanging)} hang, and two of three are enough")
+        for name in hanging:
+            cluster.resume(name)
 
 
 @graded(part="B+", points=1, within=90.0, rules="B8", essential=True)

@@ -642,6 +642,9 @@ async def test_retry_where_the_shard_has_moved(cluster: Cluster) -> None:
 
     An Append is executed, but its reply is lost. The shard moves, and the clerk sends the Append again. It first asks
     servers that do not serve the shard, and then a server of the new group that can get the shard only from its log.
+
+    In the simulation, a second clerk then retries at the new group after another shard has arrived there, with an older
+    entry for this clerk. That part does not count for points.
     """
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
@@ -672,6 +675,25 @@ async def test_retry_where_the_shard_has_moved(cluster: Cluster) -> None:
             "ck-1 did one Append, whose replies were lost at first",
         )
     await service.read_at_each_replica(ck, service.keys[shard])
+    # `test_arriving_notes_replace_none` gives the points for this, but its shard returns to a group that has had it.
+    if cluster.world == "sim":
+        config = await service.config()
+        here = next(each for each in shards_of(config, B, 2) if each != shard)
+        await retry_after_an_arrival(service, await service.clerk("ck-3"), B, here, shards_of(config, A)[0])
+
+
+async def retry_after_an_arrival(service: Service, ck: Clerk, gid: int, here: int, there: int) -> None:
+    """Write to the shard `there`, and then to `here`, which this group has. Retry that after `there` has moved here."""
+    await service.put(ck, service.keys[there], "first")
+    append = await service.write_unheard(ck, gid, service.keys[here], Clerk.append)
+    await service.move(there, gid)
+    await service.settle()
+    await service.cluster.sleep(A_WHILE)
+    for name in service.groups[gid]:
+        service.cluster.untap(name)
+    await service.finish(append, f'Append("{service.keys[here]}", "D") by {ck.name}')
+    with catches(twice="a group that replaces a client's newer entry by the older entry that arrives with a shard."):
+        await service.check(ck, service.keys[here], "D", f"{ck.name} did one Append, whose replies were lost at first")
 
 
 @graded(part="B+", points=1, within=90.0, rules="B5 B1")
@@ -724,16 +746,7 @@ async def test_arriving_notes_replace_none(cluster: Cluster) -> None:
     ck = await service.clerk("ck-1")
     config = await service.config()
     here, there = shards_of(config, A)[0], shards_of(config, B)[0]
-    await service.put(ck, service.keys[there], "first")
-    append = await service.write_unheard(ck, A, service.keys[here], Clerk.append)
-    await service.move(there, A)
-    await service.settle()
-    await cluster.sleep(A_WHILE)
-    for name in service.groups[A]:
-        cluster.untap(name)
-    await service.finish(append, f'Append("{service.keys[here]}", "D") by ck-1')
-    with catches(twice="a group that replaces a client's newer entry by the older entry that arrives with a shard."):
-        await service.check(ck, service.keys[here], "D", "ck-1 did one Append, whose replies were lost at first")
+    await retry_after_an_arrival(service, ck, A, here, there)
     await service.check(ck, service.keys[there], "first")
     await service.read_at_each_replica(ck, service.keys[here], service.keys[there])
 

@@ -196,7 +196,12 @@ CONFIGURATIONS = [
         "each server follows the configurations by itself, outside of the log",
         "Each server has another order of operations and configurations.",
         FOLLOW_ALONE,
-        ("test_server_that_missed_configurations", "test_shared_keys", "test_concurrent_moves"),
+        (
+            "test_server_that_missed_configurations",
+            "test_shared_keys",
+            "test_concurrent_moves",
+            "test_clerks_find_those_who_can",
+        ),
     ),
     Mistake(
         "SK11",
@@ -285,7 +290,7 @@ CONFIGURATIONS = [
                 "self._servers = cycle(servers[:1])",
             ),
         ),
-        ("test_master_cut_off", "test_masters_sleep_and_die"),
+        ("test_master_cut_off", "test_masters_sleep_and_die", "test_one_group"),
     ),
     Mistake(
         "",
@@ -385,7 +390,7 @@ HANDOVERS = [
             Edit(SERVER, "self._at_work.discard(name)", "if 'hand' not in name:\n    self._at_work.discard(name)"),
             LEAVE_IT_TO_THE_LEADER,
         ),
-        ("test_untouched_shards_go_on", "test_changes_pile_up"),
+        ("test_untouched_shards_go_on", "test_changes_pile_up", "test_basic_join_leave"),
     ),
     Mistake(
         "SK9",
@@ -433,7 +438,7 @@ HANDOVERS = [
             Edit(CORE, "if gid != self.gid or self.config.num < num:", "if gid != self.gid:"),
             Edit(SERVER, "if isinstance(reply, Awaited) and not handover.begun:", "if not handover.begun:"),
         ),
-        ("test_kept_until_received", "test_concurrent_moves"),
+        ("test_kept_until_received", "test_concurrent_moves", "test_basic_join_leave"),
     ),
     Mistake(
         "SK13",
@@ -503,7 +508,7 @@ HANDOVERS = [
                 """,
             ),
         ),
-        ("test_arriving_notes_replace_none",),
+        ("test_arriving_notes_replace_none", "test_retry_where_the_shard_has_moved"),
     ),
     Mistake(
         "SK22",
@@ -548,7 +553,7 @@ HANDOVERS = [
         "only the one who leads hands over, dead or alive",
         "If it dies, the move does not continue until a client writes to the group.",
         (LEAVE_IT_TO_THE_LEADER,),
-        ("test_giver_without_one",),
+        ("test_giver_without_one", "test_cut_off_server_of_the_old_group"),
     ),
     Mistake(
         "",
@@ -680,7 +685,7 @@ CLERKS = [
         "a clerk waits half a minute for a reply",
         "If one server hangs, the clerk does not ask the two others for too long.",
         (Edit(CLERK, "OPERATION_TIMEOUT: Final = 1.0", "OPERATION_TIMEOUT: Final = 30.0"),),
-        ("test_clerks_find_those_who_can",),
+        ("test_clerks_find_those_who_can", "test_one_group"),
     ),
     Mistake(
         "",
@@ -707,7 +712,7 @@ CLERKS = [
         "a clerk is known by its name",
         "After a restart, its requests are taken for duplicates.",
         (Edit(CLERK, "self.client = host.random.getrandbits(62)", "self.client = sum(host.name.encode())"),),
-        ("test_retry_after_several_moves",),
+        ("test_retry_after_several_moves", "test_one_group"),
     ),
     Mistake(
         "",
