@@ -6,7 +6,8 @@ import pytest
 
 from labs.course import ENVIRONMENT_VARIABLE
 from labs.runner.selection import select
-from tests.stages.solutions import HERE, course_of, failures_in
+from tests.commands import lab as run_lab
+from tests.stages.solutions import HERE, course_of, failures_in, write_solution
 
 pytestmark = pytest.mark.usefixtures("forked_workers")
 
@@ -82,3 +83,12 @@ def test_a_stage_of_an_edition_needs_no_later_one(lab, stage, edition, tmp_path,
     course = course_of(edition)
     monkeypatch.setenv(ENVIRONMENT_VARIABLE, str(course.file))
     assert list(failures(course, lab, stage, stage, tmp_path)) == []
+
+
+@pytest.mark.slow
+def test_stage_3_of_paxos_also_asks_something_of_a_phase_that_already_ends_at_a_majority(tmp_path):
+    write_solution(course_of(), "lab2", 2, tmp_path / "mine")
+    file = tmp_path / "mine/lab2_kvpaxos/paxos/paxos.py"
+    file.write_text(re.sub(r"if STAGE >= 3 and \(.*:", "if self._is_majority(votes):", file.read_text()))
+    test = ["test", "paxos::test_hanging_minority", "--world=sim", "--seed=1", "--submission=mine"]
+    assert "px-2 had promised a ballot" in " ".join(run_lab(*test, folder=tmp_path, status=1).stdout.split())

@@ -611,6 +611,9 @@ async def test_hanging_minority(cluster: Cluster) -> None:
 
     px-3 and px-4 are paused (SIGSTOP), so calls to them do not fail, but get no reply. Later, messages to px-1 and px-2
     take half a second, and then those to px-3 and px-4.
+
+    In the simulation, the two then hang again, while px-2 refuses the first ballot of px-0. That part does not count
+    for points.
     """
     peers = await Peers.start(cluster, 5)
     numbers = iter(range(100))
@@ -647,6 +650,16 @@ async def test_hanging_minority(cluster: Cluster) -> None:
             await check(f"messages to {' and '.join(slow)} took 0.45 s", 1, ["px-0"], 0.3)
             for name in slow:
                 cluster.untap(name)
+    if cluster.world == "sim":
+        part(cluster, "013", "24")
+        for seq in range(27, 36):  # the next check uses these instances
+            await peers.propose(4, seq, f"{seq}")
+        await cluster.sleep(A_WHILE)
+        for name in peers.names[3:]:
+            cluster.pause(name)
+        cluster.heal()
+        with catches(wrong="a proposer that has been refused, but waits for the other replies before it tries again."):
+            await check("px-3 and px-4 hung, and px-2 had promised a ballot of px-4", 1, ["px-0"], 1.5 * A_WHILE)
 
 
 @graded(part="A+", points=0.5, within=60.0, rules="A4", symptom="hang")
