@@ -236,9 +236,6 @@ async def test_rpc_count(cluster: Cluster) -> None:
 
     Five agreements with one proposer may need nine calls each: three Prepares, three Accepts, and three calls to
     announce the decision. With three proposers, each of five agreements may need 45 calls.
-
-    In the simulation, all peers then get Start for these decided instances, which needs no calls, unless the course
-    allows another agreement. That part does not count for points.
     """
     peers = await Peers.start(cluster, 3)
     peers.count_calls()
@@ -267,24 +264,6 @@ async def test_rpc_count(cluster: Cluster) -> None:
                     f"5 agreements with three proposers each took {concurrent} calls, expected {5 * 45} at most "
                     f"(with one proposer, each took {serial / 5:g})"
                 )
-    # `test_nothing_to_agree_on` gives the points for this, but needs Done and Min.
-    if cluster.world == "sim" and not cluster.parameters.get("start_may_agree_again", False):
-        await start_decided_instances(peers, 10)
-
-
-async def start_decided_instances(peers: Peers, count: int) -> None:
-    """Check that the peers stay about as quiet as before when they get Start for their first `count` instances."""
-    idle = await peers.calls_within(A_WHILE)
-    before = peers.calls
-    for seq in range(count):
-        await peers.propose_everywhere(seq, "again")
-    await peers.cluster.sleep(A_WHILE)
-    if (calls := peers.calls - before) > 2 * idle + 20:
-        with catches(wrong="a Start() that runs a decided instance again."), about(servers=peers.names):
-            raise AssertionError(
-                f"three peers called each other {calls} times after Start for {count} instances, although each peer "
-                "knew that these were decided"
-            )
 
 
 async def fifty_instances(cluster: Cluster, active: int, unreliable: bool) -> None:

@@ -295,7 +295,7 @@ PROPOSERS = [
                 "if seq < self.minimum or seq in self.wanted:",
             ),
         ),
-        ("test_nothing_to_agree_on", "test_rpc_count"),
+        ("test_nothing_to_agree_on",),
     ),
     Mistake(
         "PX3",
