@@ -235,6 +235,7 @@ async def test_last_group_leaves(cluster: Cluster) -> None:
         await service.check_all(ck, values)
     if not plain_changes(cluster.parameters):
         await service.join(A)
+        await service.settle()  # changes that come faster than moves are the subject of later tests
         await service.leave(B)
         await service.settle()
         await service.check_all(ck, values)
