@@ -27,6 +27,11 @@ NEWER_TABLE = edits_of("with the newest duplicate table")
 SECOND_INSTALL = [Edit(CORE, "case Install() if op.num > shard.since:", "case Install() if op.num >= shard.since:")]
 FORGETS_EARLY_DATA = [Edit(CORE, "self.early.setdefault(entry.num, {})[entry.shard] = entry", "pass")]
 CONFIRMS_AT_ONCE = [Edit(SERVER, "await self.rsm.submit(request.install)", "self.rsm.submit(request.install)")]
+MASTER = "shardmaster/server.py"
+EACH_MASTER_PUSHES = [
+    Edit(MASTER, "await self.rsm.submit(Completed(num))", "del self.state.pending[num]"),
+    Edit(MASTER, "self.host.spawn(every(self.host, TAKEOVER_INTERVAL, self._complete_pending))", "pass"),
+]
 
 
 @pytest.mark.parametrize(
@@ -38,6 +43,7 @@ CONFIRMS_AT_ONCE = [Edit(SERVER, "await self.rsm.submit(request.install)", "self
         ("mit2015", "no call of a plain", SECOND_COPY, "test_late_data_of_a_shard", 'gave "old"'),
         ("mit2015", "no call of a plain", NEWER_TABLE, "test_server_that_missed_configurations", "gave"),
         ("eecs491", "no call of a pushing", SECOND_INSTALL, "test_late_data_of_a_shard", 'gave "old"'),
+        ("eecs491", "no call of a pushing", EACH_MASTER_PUSHES, "test_kept_until_received", "by mck-at-sm-"),
     ],
 )
 def test_a_mistake_in_an_allowed_design_is_found(edition, design, edits, test, message, monkeypatch):

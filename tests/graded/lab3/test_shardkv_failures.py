@@ -172,6 +172,9 @@ async def test_kept_until_received(cluster: Cluster) -> None:
     A shard moves to group 101, which cannot reach the masters at first. Then a second shard moves there, but group 100
     can reach only kv-101-0, which is cut off from the rest of its group, and dies later. No value may be lost. If your
     course has the deletion of shards, group 100 may report one as gone only when group 101 can do without it.
+
+    In the simulation of a course whose masters call the groups, group 100 then leaves and is switched off, and each
+    master must still answer a change. That part does not count for points.
     """
     cluster.lose_replies_at_cuts()
     service = await Service.start(cluster, 2, A, B)
@@ -206,6 +209,20 @@ async def test_kept_until_received(cluster: Cluster) -> None:
     service.part()
     await service.finish_moves()
     await service.check_all(ck)
+    if cluster.world == "sim" and service.masters_push:
+        await ask_each_master_without(service, A, Join(B, service.groups[B]))
+
+
+async def ask_each_master_without(service: Service, gid: int, change: Join) -> None:
+    """Let a group leave, and switch it off. Check that no master needs it to answer a change."""
+    await service.leave(gid)
+    for name in service.groups[gid]:
+        await service.cluster.kill(name)
+    for master in service.masters:
+        clerk = f"mck-at-{master}"
+        await service.cluster.start("masterclerk", clerk, servers=[master])
+        with catches(hang="a master that repeats moves which another master has completed."), about(rules="B3"):
+            await service.answer(service.change(change, clerk), f"Join({change.gid}, …) by {clerk}")
 
 
 async def move_without_one(cluster: Cluster, gid: int) -> None:
