@@ -1,5 +1,6 @@
 """Apply `course.toml` to the graded tests: which are left out, their points, and checkpoints (docs/staff/course.md)."""
 
+from collections import defaultdict
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from functools import cache
@@ -47,10 +48,13 @@ class CourseTests:
         self._left_out |= {item.id for name in settings.leave_out for item in self._named(name, generated=True)}
         for rule in settings.without_rules:
             self._left_out |= {item.id for item in self._needing(rule) if not self._stays(item)}
+        totals: dict[str, float] = defaultdict(float)
+        for name, total in settings.points.items():
+            totals[self.current_name(name)] += total  # the points of a stage move with its tests
         points: dict[str, float] = {}
-        narrowest_first = sorted(settings.points, key=lambda name: len(self._kept(name)))
+        narrowest_first = sorted(totals, key=lambda name: len(self._kept(name)))
         for name in narrowest_first:
-            self._share(name, settings.points[name], points)
+            self._share(name, totals[name], points)
         self._points |= points
 
     @property
@@ -64,17 +68,22 @@ class CourseTests:
         return lacks_a_rule or item.id in self._left_out
 
     def current_name(self, name: str) -> str:
-        """Return `name`, unless it is a stage whose tests in this course have all moved. Then return their new stage."""
+        """Return `name`, unless it is a stage whose tests have all moved. Then return the name of their new stage."""
         scope, _, word = name.partition("::")
-        word = word.lower()
         for lab in self._course.labs:
             for number, stage in enumerate(lab.stages, start=1):
-                if word in (f"stage{old}" for old in stage.moved_from) and scope in (*lab.names, lab.package):
-                    kept = [item for item in resolve_name(self._course, scope) if not self.is_left_out(item)]
-                    stages = {item.stage_name for item in kept}
-                    if word not in stages and f"stage{number}" in stages:
+                is_old_name = word.lower() in (f"stage{old}" for old in stage.moved_from)
+                if is_old_name and scope in (*lab.names, lab.package):
+                    stages = self._stages_of_used_suites(scope)
+                    if word.lower() not in stages and f"stage{number}" in stages:
                         return f"{scope}::stage{number}"
         return name
+
+    def _stages_of_used_suites(self, scope: str) -> set[str]:
+        """Return the stages of the suites that the course uses, including those that it leaves out."""
+        items = resolve_name(self._course, scope)
+        used = {item.suite.name for item in items if not self.is_left_out(item)}
+        return {item.stage_name for item in items if item.suite.name in used}
 
     def grade(self, item: GradedItem) -> GradingInfo:
         """Return `item.grade` with this course's settings: the test's points, and whether it is essential."""

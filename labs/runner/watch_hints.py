@@ -12,7 +12,7 @@ from rich.theme import Theme
 from labs.course import Course, assignment_passages
 from labs.course.assignment_hints import FoldedHint, hints_of_stage
 from labs.course.assignment_pages import official_texts, own_page
-from labs.runner.course_overrides import condition_facts, left_out_titles
+from labs.runner.course_overrides import condition_facts, course_tests, left_out_titles
 from labs.runner.watch_plan import Stage
 from labs.support.exit_status import BadUsage
 from labs.support.paths import command
@@ -34,7 +34,7 @@ class WatchHints:
         self._seen: Counter[Stage] = Counter()
 
     def of(self, stage: Stage) -> list[FoldedHint]:
-        """Return all hints of a stage."""
+        """Return all hints of a stage, after those of an earlier stage that has no tests left but is tested here."""
         if not (self._course.settings.hints and stage.number):
             return []
         if stage.lab not in self._pages:
@@ -42,7 +42,9 @@ class WatchHints:
                 self._pages[stage.lab] = _official_page(self._course, stage.lab)
             except BadUsage:  # a file of tests has an error, which the next run reports
                 return []
-        return hints_of_stage(self._pages[stage.lab], stage.number)
+        current_name = course_tests(self._course).current_name
+        numbers = [n for n in range(1, stage.number + 1) if current_name(Stage(stage.lab, n).target) == stage.target]
+        return [hint for number in numbers for hint in hints_of_stage(self._pages[stage.lab], number)]
 
     def seen(self, stage: Stage) -> list[FoldedHint]:
         """Return the hints of a stage that the student has asked for."""
@@ -68,7 +70,8 @@ class WatchHints:
             console.print(f"Stage {stage.number}: {title}", style="bold", markup=False)
             for hint in reversed(self.seen(stage)):
                 console.print()
-                console.print(hint.title, style="bold yellow", markup=False)
+                of_stage = "" if hint.stage == stage.number else f" (stage {hint.stage})"
+                console.print(hint.title + of_stage, style="bold yellow", markup=False)
                 console.print(_TerminalMarkdown(hint.body))
         return text.get()
 

@@ -9,7 +9,10 @@ from labs.course.stages import LabStage, position_of
 from labs.runner.options import TestOptions as Options
 from labs.runner.order import in_learning_order
 from labs.runner.selection import catalogue, select, titles
+from labs.runner.watch_hints import WatchHints
+from labs.runner.watch_plan import Stage
 from labs.support.exit_status import BadUsage
+from tests.stages.solutions import course_of
 
 MANIFEST = 'name = "toy"\ntitle = "Toy"\npackage = "toy"\n[[suites]]\nname = "toy"\ntitle = "Toy"\n'
 TEST = '@graded(part="{1}", points=1, within=9)\nasync def test_{0}(cluster):\n "Test {0}."\n'
@@ -64,3 +67,20 @@ def test_a_released_name_of_a_stage_follows_its_tests_if_all_have_moved(tmp_path
         tests = catalogue(read_course(str(tmp_path)), [target])
         assert {test.stage for test in tests} == {stage}
         assert sum(test.points for test in tests) == pytest.approx(7)
+
+
+@pytest.mark.parametrize("name", ["lab2::stage5", "lab2::stage7"])
+def test_a_stage_that_staff_leave_out_does_not_become_another(tmp_path, name):
+    (tmp_path / "course.toml").write_text(f'leave_out = ["{name}"]')
+    with pytest.raises(BadUsage, match="is in this course"):
+        catalogue(read_course(str(tmp_path)), [name])
+
+
+def test_a_stage_gets_the_points_of_both_its_names(tmp_path):
+    (tmp_path / "course.toml").write_text('[points]\n"kvpaxos::stage5" = 5\n"kvpaxos::stage6" = 10')
+    assert sum(test.points for test in catalogue(read_course(str(tmp_path)), ["lab2::stage6"])) == pytest.approx(15)
+
+
+@pytest.mark.parametrize(("edition", "stages"), [("", [6, 6]), ("mit2015", [5, 5, 5, 6, 6])])
+def test_a_stage_that_tests_the_code_of_another_has_its_hints_too(edition, stages):
+    assert [hint.stage for hint in WatchHints(course_of(edition)).of(Stage("lab2", 6))] == stages
