@@ -24,6 +24,7 @@ _TOKEN: Final = re.compile(
 """The beginning of a `<details>` with its summary, its end, or a heading that ends a stage."""
 _FORMATTING: Final = re.compile(r"<[^>]*>|[*`]|\b_+|_+\b")
 _HINT_TITLE: Final = re.compile(r"\W*hints?(?![a-z])", re.IGNORECASE)
+_ANY_SUMMARY: Final = re.compile(r"<summary\b.{0,300}?</summary", re.DOTALL | re.IGNORECASE)
 _LINE_START: Final = re.compile(r"[ \t>]*(?:(?:[-*+]|\d+\.) +)?")
 _REST_OF_LINE: Final = re.compile(r"[ \t]*(?:\r?\n|\Z)")
 _EMPTY_LINES: Final = re.compile(r"(?:[ \t]*\r?\n)*")
@@ -46,7 +47,7 @@ class UnclosedHint(ValueError):
     """A hint has no `</details>`, so nobody can tell where it ends."""
 
     def __init__(self, line: int) -> None:
-        super().__init__(f"line {line}: this hint is never closed. End it with </details>")
+        super().__init__(f"line {line}: this hint is never closed. End it with </details> before the next stage")
 
 
 def hints_of_stage(text: str, stage: int) -> list[FoldedHint]:
@@ -61,6 +62,12 @@ def without_hints(text: str) -> str:
     if unclosed:
         raise UnclosedHint(line=text.count("\n", 0, unclosed[0]) + 1)
     return _without(text, hints)
+
+
+def may_have_hint(text: str) -> bool:
+    """Whether any summary has the word "hint", even one that `without_hints` does not take for a hint."""
+    summaries = _ANY_SUMMARY.findall(text.replace("\0", ""))  # UTF-16 has a zero byte beside each letter
+    return any("hint" in summary.lower() for summary in summaries)
 
 
 def without_empty_hints(text: str) -> str:

@@ -7,7 +7,7 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from labs.course import Course, assignment_passages
-from labs.course.assignment_hints import UnclosedHint, without_empty_hints, without_hints
+from labs.course.assignment_hints import UnclosedHint, may_have_hint, without_empty_hints, without_hints
 from labs.course.assignment_pages import PASSAGES_FILE, README, Passage, pages_of, read_passages
 from labs.course.conditions import holds
 from labs.course.manifest import Lab
@@ -77,11 +77,17 @@ def _without_hints(text: str, source: Path) -> str:
     except UnclosedHint as error:
         raise BadUsage(f"{display_path(source)}, {error}") from None
     try:
-        return without_hints(text)
+        text = without_hints(text)
     except UnclosedHint:
         raise BadUsage(
             f"{display_path(source)}: a passage leaves a hint without its </details>. Correct {PASSAGES_FILE}"
         ) from None
+    if may_have_hint(text):
+        warn_once(
+            f"{display_path(source)} may still show a hint to students. Save it as UTF-8, close each code block, and"
+            " begin each hint with <details><summary>Hint"
+        )
+    return text
 
 
 def _pictures_in(pages: dict[Path, str], files: Collection[Path]) -> set[Path]:

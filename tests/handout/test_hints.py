@@ -11,6 +11,7 @@ from labs.course.given_files import files_in, remark
 from labs.course.version_hash import version
 from labs.handout import handout
 from labs.handout.new_lab import new_lab
+from labs.runner.discovery import warn_once
 from labs.runner.watch_hints import WatchHints
 from labs.runner.watch_plan import Stage
 from labs.support.exit_status import BadUsage
@@ -107,6 +108,22 @@ def test_the_watch_shows_a_whole_table_in_a_narrow_terminal(monkeypatch):
     hints.reveal_next(stage)
     hints.reveal_next(stage)
     assert hints.render(stage).count("#") == 50
+
+
+@pytest.mark.parametrize(
+    "page",
+    [
+        PAGE.encode("utf-16"),
+        PAGE.replace("Hint 1", ":bulb: Hint 1").encode(),
+        PAGE.replace("<details>", "<details><!-- for stage 1 -->").encode(),
+    ],
+)
+def test_staff_learn_of_a_hint_that_stays(page, capsys):
+    Path("lock/README.md").write_bytes(page)
+    Path("lock/passages.toml").unlink()
+    warn_once.cache_clear()
+    starter.new(course_with(OFF), "lock", Path("mine"))
+    assert "README.md may still show a hint" in capsys.readouterr().err
 
 
 def test_a_hint_that_is_never_closed_is_reported_with_its_line():
