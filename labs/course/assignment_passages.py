@@ -18,7 +18,7 @@ _OWN_LINE: Final = r" *(?:[|#]|</?details|<summary)"
 _PARAGRAPH: Final = re.compile(rf"^({_BULLET}| *)(\S.*(?:\n(?!{_BULLET}|{_OWN_LINE}) *\S.*)*)", re.MULTILINE)
 """A paragraph, an item of a list or a row of a table: its bullet or indentation, and its text."""
 _EMPTIED_TABLE: Final = re.compile(
-    rf"^ *\|.*\n *\|[-:| ]+(?:\n *{_CHANGE_MARKER}[ {_CHANGE_MARKER}]*$)++(?!\n *\|)", re.MULTILINE
+    rf"^ *\|.*\n *\|[-:| ]+(?:\n *{_CHANGE_MARKER}[ {_CHANGE_MARKER}]*$)+(?!\n *[|{_CHANGE_MARKER}])", re.MULTILINE
 )
 """The head of a table, and the places of all its rows."""
 _CODE_BLOCK: Final = re.compile(r"(^ *```.*?^ *```)", re.MULTILINE | re.DOTALL)
