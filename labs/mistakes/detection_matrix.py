@@ -113,7 +113,7 @@ class MistakeResult(msgspec.Struct):
 
     @property
     def was_measured(self) -> bool:
-        """Whether any run gave a verdict. This can be false if the machine was too busy."""
+        """Whether any run gave a verdict. It is false if the course has no test for it, or the machine was too busy."""
         return any(world.tests for world in self.worlds.values())
 
 

@@ -86,8 +86,9 @@ def _remarks(matrix: DetectionMatrix) -> Iterator[Text]:
             yield Text(f"{entry.lab}: the mistake {entry.name!r} could not be made: {entry.error}", "red")
         elif not entry.was_measured:
             yield Text(
-                f"{entry.lab}: it is unknown whether the mistake {entry.name!r} is noticed: each run was inconclusive,"
-                " because the machine was too busy. Measure it again under less load, or more often (--repeat)",
+                f"{entry.lab}: it is unknown whether the mistake {entry.name!r} is noticed: no run gave a verdict."
+                " Either the course leaves out its tests, or the machine was too busy. In that case, measure it again"
+                " under less load, or more often (--repeat)",
                 "red",
             )
         elif not entry.is_reliable:
