@@ -129,8 +129,9 @@ def _adapted(course: Course, lab: Lab, name: Path, source: Path, command: str) -
     if course_tests(course).leaves_out_tests:  # otherwise `lab new` need not import the tests
         changes += assignment_passages.without_tests(before, left_out_titles(course, parts))
     text = without_empty_hints(assignment_passages.apply(before, changes)).replace("./lab ", f"{command} ")
+    for_students = text if course.settings.hints else _without_hints(text, source)
     for rule in dropped:
-        if re.search(rf"\b{rule}\b", text if course.settings.hints else _without_hints(text, source)):
+        if re.search(rf"\b{rule}\b", for_students):
             warn_once(f"The assignment of {lab.name} still mentions rule {rule}, which your course does not have.")
     return None if text == before else text
 
