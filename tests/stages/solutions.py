@@ -50,8 +50,12 @@ def failures_in(
 
 
 def sections(course: Course, lab: str, folder: Path) -> list[str]:
-    """Return the sections of the assignment about stages, from after the word "Stage" in their headings."""
-    text = (starter.new(course, lab, folder) / "README.md").read_text()
+    """Write a lab's assignment into a folder, and return its sections about stages."""
+    return sections_of((starter.new(course, lab, folder) / "README.md").read_text())
+
+
+def sections_of(text: str) -> list[str]:
+    """Return the sections of an assignment about stages, from after the word "Stage" in their headings."""
     return [section.partition("\n## ")[0] for section in text.split("\n## Stage ")[1:]]
 
 

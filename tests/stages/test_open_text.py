@@ -9,10 +9,9 @@ from labs import starter
 from labs.course.assignment_hints import hints_of_stage, without_hints
 from labs.course.assignment_pages import read_passages
 from labs.runner.selection import select
-from tests.stages.solutions import course_of
+from tests.stages.solutions import EDITIONS, LABS, course_of, sections_of
 
 STEPS = ["Hint 1: a question", "Hint 2: an approach", "Hint 3: the details"]
-LABS = ["lab1", "lab2", "lab3"]
 
 
 @pytest.fixture(scope="module")
@@ -25,17 +24,13 @@ def assignment(tmp_path_factory):
 
 
 def each_assignment(test):
-    return pytest.mark.parametrize("edition", ["", "eecs491", "mit2015"])(pytest.mark.parametrize("lab", LABS)(test))
-
-
-def stages_of(text):
-    return [section.partition("\n## ")[0] for section in text.split("\n## Stage ")[1:]]
+    return pytest.mark.parametrize("edition", EDITIONS)(pytest.mark.parametrize("lab", LABS)(test))
 
 
 @each_assignment
 def test_hints_go_from_a_question_to_the_details_and_end_their_stage(assignment, lab, edition):
     text = assignment(lab, edition)
-    for number, section in enumerate(stages_of(text), start=1):
+    for number, section in enumerate(sections_of(text), start=1):
         hints = hints_of_stage(text, number)
         assert [hint.title for hint in hints] in ([], STEPS[:2], STEPS), number
         assert not hints or "?" in hints[0].body
@@ -45,7 +40,7 @@ def test_hints_go_from_a_question_to_the_details_and_end_their_stage(assignment,
 @each_assignment
 def test_each_harder_stage_poses_its_problem_and_has_hints(assignment, lab, edition):
     text = assignment(lab, edition)
-    for number, section in enumerate(stages_of(without_hints(text)), start=1):
+    for number, section in enumerate(sections_of(without_hints(text)), start=1):
         if "**Difficulty:** easy" not in section:
             assert "**The problem.**" in section, number
             assert hints_of_stage(text, number), number
@@ -77,6 +72,6 @@ def test_a_lab_ends_with_three_or_four_questions(assignment, lab, edition):
 @each_assignment
 def test_a_hint_names_only_tests_of_its_own_stage(assignment, lab, edition):
     items = select(course_of(edition), [lab])
-    for number, section in enumerate(stages_of(assignment(lab, edition)), start=1):
+    for number, section in enumerate(sections_of(assignment(lab, edition)), start=1):
         titles = {item.grade.title for item in items if item.position.stage == number}
         assert set(re.findall(r"^\| (.+?) \| ", section, re.MULTILINE)) - titles <= {"when this fails"}, number
