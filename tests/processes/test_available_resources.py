@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from labs.processes import available_resources
-from labs.processes.available_resources import Quota, read_quota
+from labs.processes.control_groups import Quota, groups_of, quota_of
 
 
 @pytest.mark.parametrize(
@@ -36,7 +36,7 @@ def test_quotas_are_read_from_all_versions_of_control_groups(
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(f"{text}\n")
-    assert read_quota(membership, tmp_path) == expected
+    assert quota_of(groups_of(membership, tmp_path)) == expected
 
 
 @pytest.mark.parametrize(
