@@ -3,7 +3,10 @@
 import asyncio
 import contextlib
 import math
+import os
 import signal
+import socket
+from collections.abc import Awaitable
 from dataclasses import dataclass, replace
 from itertools import cycle
 from pathlib import Path
@@ -60,6 +63,8 @@ class UpOptions:
     web: bool = False
     out: Path | None = None
     patience: float = 1.0
+    port: int | None = None
+    """The port of the panel. None means any free one."""
 
 
 def run(options: UpOptions) -> int:
@@ -67,6 +72,23 @@ def run(options: UpOptions) -> int:
 
     Raises `BadUsage`.
     """
+    if not options.web and options.port is None:
+        return _run(options, listener=None)
+    with _listen(options.port or 0) as listener:  # before any server starts, so that a wrong port costs nothing
+        return _run(replace(options, web=True), listener)
+
+
+def _listen(port: int) -> socket.socket:
+    """Open the panel's port on loopback. Raises `BadUsage`."""
+    try:
+        return socket.create_server(("127.0.0.1", port))
+    except OSError as error:
+        reason = os.strerror(error.errno or 0)
+        raise BadUsage(f"The panel cannot use port {port}: {reason}. Choose another one with --port.") from None
+
+
+def _run(options: UpOptions, listener: socket.socket | None) -> int:
+    """Run a session, with a panel if there is a `listener` for it."""
     layout = load_layout(
         options.course, options.lab, options.servers, options.groups, options.disks, options.submission
     )
@@ -102,7 +124,7 @@ def run(options: UpOptions) -> int:
     cluster.max_replies = math.inf
     try:
         with asyncio.Runner(loop_factory=new_event_loop) as runner:
-            status = runner.run(_until_ended(options, layout, cluster, recorder, data))
+            status = runner.run(_until_ended(_run_session(options, layout, cluster, recorder, data, listener)))
     finally:
         fork_servers.close()
         recorder.close()
@@ -162,11 +184,9 @@ def _header(options: UpOptions, layout: Layout) -> Header:
     )
 
 
-async def _until_ended(
-    options: UpOptions, layout: Layout, cluster: ProcessCluster, recorder: Recorder, data: DataFolder | None
-) -> int:
+async def _until_ended(work: Awaitable[int]) -> int:
     """Run the session until it ends or a signal stops it."""
-    session = asyncio.ensure_future(_run_session(options, layout, cluster, recorder, data))
+    session = asyncio.ensure_future(work)
     loop = asyncio.get_running_loop()
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) is not signal.SIG_IGN:  # `nohup` ignores SIGHUP, so that the session goes on
@@ -178,7 +198,12 @@ async def _until_ended(
 
 
 async def _run_session(
-    options: UpOptions, layout: Layout, cluster: ProcessCluster, recorder: Recorder, data: DataFolder | None
+    options: UpOptions,
+    layout: Layout,
+    cluster: ProcessCluster,
+    recorder: Recorder,
+    data: DataFolder | None,
+    listener: socket.socket | None,
 ) -> int:
     """Start the cluster, carry out the script and the user's commands, and return the exit status."""
     panel: Panel | None = None
@@ -198,8 +223,9 @@ async def _run_session(
                     f"The data is in {display_path(data.path)}. "
                     "docs/anyone/store.md shows how your programs can use it."
                 )
-            if panel is not None:
-                show(f"the panel is at {await panel.start()}")
+            if panel is not None and listener is not None:
+                show(f"the panel is at {await panel.start(listener)}")
+                _show_tunnel(listener.getsockname()[1])
             return await _until_quit(options, session)
         except ScriptFailed as error:
             show(f"! {error}")
@@ -275,6 +301,12 @@ def _panel(session: CommandSession, recorder: Recorder) -> "Panel":
     from labs.live.web_panel import Panel  # slow to import
 
     return Panel(session, recorder)
+
+
+def _show_tunnel(port: int) -> None:
+    """If the user has logged in with ssh, say how the browser on their own computer can reach the panel."""
+    if "SSH_CONNECTION" in os.environ:
+        show(f"Your own computer reaches it through a tunnel: ssh -N -L {port}:127.0.0.1:{port} USER@THIS-SERVER")
 
 
 def _greeting(options: UpOptions, session: CommandSession) -> str:

@@ -1,16 +1,18 @@
 """The panel: a page in the browser that shows a live cluster and sends it the same commands as the terminal.
 
 The panel can only be reached from this machine, at an address with a secret token. Other pages in the browser cannot
-use it: every request must name the panel's host, and every WebSocket must come from the panel's own page. Texts from
+use it: every request must name a loopback host, and every WebSocket must come from the panel's own page. Texts from
 servers and clients are sent as JSON and never inserted as HTML, so they cannot run scripts in the page.
 """
 
 import asyncio
 import contextlib
+import re
 import secrets
 from collections import deque
 from collections.abc import Sequence
 from importlib import resources
+from socket import SocketType
 from typing import Any, Final
 
 import msgspec
@@ -40,6 +42,8 @@ HEARTBEAT_INTERVAL: Final = 20.0
 """Seconds between two pings on a WebSocket."""
 CLOSE_TIMEOUT: Final = 0.5
 """Seconds to wait for each WebSocket to close."""
+LOOPBACK_HOST: Final = re.compile(r"(localhost|127\.0\.0\.1|\[::1\])(:\d+)?")
+"""The values that a request's Host header may have. Through a tunnel, the browser names the port of the near end."""
 CONTENT_SECURITY_POLICY: Final = (
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; "
     "base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
@@ -83,8 +87,6 @@ class Panel:
         """Events that were not sent to the pages yet."""
         self._transcript: deque[dict[str, Any]] = deque(maxlen=MAX_TRANSCRIPT_LINES)
         self._files = _files()
-        self._hosts: set[str] = set()
-        """The values that a request's Host header may have."""
         self._runner: web.AppRunner | None = None
         self._updating: asyncio.Task[None] | None = None
         self._encode = msgspec.json.Encoder().encode
@@ -94,8 +96,8 @@ class Panel:
 
     # --- start and end -----------------------------------------------------------------------------------------------
 
-    async def start(self) -> str:
-        """Start the server, and return the address of the page."""
+    async def start(self, listener: SocketType) -> str:
+        """Start the server on a listening socket, and return the address of the page."""
         app = web.Application(middlewares=[self._guard])
         app.add_routes(
             [
@@ -107,12 +109,10 @@ class Panel:
         app.on_response_prepare.append(_add_headers)
         self._runner = web.AppRunner(app, access_log=None)
         await self._runner.setup()
-        await web.TCPSite(self._runner, "127.0.0.1", 0).start()
-        address = self._runner.addresses[0]
-        port = address[1]
-        self._hosts = {f"127.0.0.1:{port}", f"localhost:{port}"}
+        await web.SockSite(self._runner, listener).start()
+        host, port = self._runner.addresses[0]
         self._updating = asyncio.create_task(self._update_pages())
-        return f"http://127.0.0.1:{port}/?token={self.token}"
+        return f"http://{host}:{port}/?token={self.token}"
 
     async def close(self) -> None:
         """Close all connections and stop the server."""
@@ -129,8 +129,8 @@ class Panel:
     @web.middleware
     async def _guard(self, request: web.Request, handler: Any) -> web.StreamResponse:
         """Refuse a request that names another host, or comes from another page."""
-        if request.host not in self._hosts:
-            raise web.HTTPForbidden(text=f"expected one of the hosts {', '.join(sorted(self._hosts))}\n")
+        if not LOOPBACK_HOST.fullmatch(request.host):
+            raise web.HTTPForbidden(text="The panel answers only at localhost or 127.0.0.1. From afar, use ssh -L.\n")
         origin = request.headers.get("Origin")
         if origin is not None and origin.removeprefix("http://") != request.host:
             raise web.HTTPForbidden(text="expected a request from the panel's own page, not from another origin\n")

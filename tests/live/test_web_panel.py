@@ -4,6 +4,7 @@ import http.client
 import os
 import re
 import signal
+import socket
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -15,7 +16,9 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labs.report.headless_browser import wait_until
-from tests.live.sessions import NOTHING_LEFT, PATIENT, SOON, UP, script
+from tests.commands import refused
+from tests.live.sessions import NOTHING_LEFT, PATIENT, SOON, UP, script, up
+from tests.live.tunnel import reserved_port, tunnel
 
 pytestmark = pytest.mark.slow
 
@@ -327,7 +330,7 @@ def test_another_host_or_origin_is_refused(lab1: Live, path: str) -> None:
     asked = f"{path}?{urlsplit(lab1.url).query}"
     upgrade = UPGRADE if path == "/ws" else {}
     assert lab1.ask(asked, Host="evil.example", **upgrade)[0] == 403
-    assert lab1.ask(asked, Host="127.0.0.1", **upgrade)[0] == 403
+    assert lab1.ask(asked, Host="localhost.evil.example:80", **upgrade)[0] == 403
     for origin in ("http://evil.example", "null", f"https://{lab1.address}", "http://127.0.0.1:1"):
         assert lab1.ask(asked, Origin=origin, **upgrade)[0] == 403
     if path == "/ws":
@@ -375,3 +378,38 @@ def test_texts_of_a_submission_cannot_become_markup(page: Page, tmp_path: Path) 
         page.get_by_role("tab", name="Space-time diagram").click()
         assert page.evaluate("'stolen' in globalThis") is False
         assert page.locator("img, script:not([src])").count() == 0
+
+
+# --- through a tunnel ------------------------------------------------------------------------------------------------
+
+
+def test_the_panel_works_through_a_tunnel_that_was_set_up_in_advance(page, tmp_path):
+    with reserved_port() as far, tunnel(far) as near, live("lab1", tmp_path, "--port", str(far)) as session:
+        assert session.address == f"127.0.0.1:{far}"
+        session.url = session.url.replace(f":{far}/", f":{near}/")
+        show(page, session)
+        page.locator('.node[aria-label^="pb-1:"]').click()
+        page.get_by_role("button", name="Kill", exact=True).click()
+        expect(page.locator("#headline")).to_contain_text(re.compile("primary pb-[23]"))
+
+
+@pytest.mark.parametrize("host", ["localhost:8080", "127.0.0.1:9", "[::1]:8080", "localhost"])
+def test_a_tunnel_still_needs_the_token_and_its_own_origin(lab1, host):
+    query = urlsplit(lab1.url).query
+    assert lab1.ask(f"/ws?{query}", Host=host, Origin=f"http://{host}", **UPGRADE)[0] == 101
+    assert lab1.ask("/ws?token=wrong", Host=host, Origin=f"http://{host}", **UPGRADE)[0] == 403
+    assert lab1.ask(f"/ws?{query}", Host=host, Origin="http://localhost:3000", **UPGRADE)[0] == 403
+
+
+def test_a_port_that_is_in_use_is_refused_before_the_cluster_starts(tmp_path):
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        port = other.getsockname()[1]
+        assert f"port {port}" in refused("up", "lab1", "--port", port, "--out", tmp_path / "run")
+    assert not (tmp_path / "run").exists()
+
+
+def test_a_user_of_ssh_gets_the_command_for_a_tunnel(tmp_path, monkeypatch):
+    monkeypatch.setenv("SSH_CONNECTION", "127.0.0.1 50000 127.0.0.1 22")
+    with reserved_port() as port:
+        said = up(tmp_path, "viewservice", "quit", options=("--port", str(port))).stdout
+    assert f"-L {port}:127.0.0.1:{port} " in said
