@@ -33,6 +33,12 @@ from tests.forked_workers import ForkedWorker
 from tests.programs import need
 from tests.simulating import run
 
+INHERITED_VARIABLES = {
+    *("FORCE_COLOR", "TTY_COMPATIBLE", "TTY_INTERACTIVE", "SSH_CONNECTION"),
+    *("CLASSROOM", "ASSIGNMENT", "SUBMISSION_TAG", "COMMIT_URL", "RELEASE_URL", "REVIEW_URL"),  # of Classroom 50
+}
+"""Variables that change what `lab` prints or writes. A test that needs one sets it."""
+
 pytest.register_assert_rewrite("tests.story.subjects")  # so that its failures show values, as those of a test do
 
 
@@ -99,7 +105,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """
     gc.set_threshold(10_000)  # with the default of 700, tests that parse files spend much time in collections
     for name in list(os.environ):
-        if name in ("FORCE_COLOR", "TTY_COMPATIBLE", "TTY_INTERACTIVE") or name.startswith("GITHUB_"):
+        if name in INHERITED_VARIABLES or name.startswith("GITHUB_"):
             del os.environ[name]
     os.environ[STRICT_VARIABLE] = "1"  # an error in the explanation of a failure must fail our tests
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:

@@ -7,7 +7,8 @@ import pytest
 import yaml
 
 from labs.dev_commands import selection
-from tests import parts, programs
+from labs.grade.output import github_actions
+from tests import conftest, parts, programs
 from tests.commands import ROOT, python
 
 
@@ -58,3 +59,7 @@ def test_the_tests_ignore_the_variables_of_a_workflow(tmp_path):
     done = python("-m", "pytest", "-p", "no:cacheprovider", *test, **files)
     assert done.returncode == 0, done.stdout
     assert not [*tmp_path.iterdir()]
+
+
+def test_the_tests_ignore_the_variables_of_classroom_50():
+    assert set(github_actions.IDENTITY_VARIABLES.values()) <= conftest.INHERITED_VARIABLES
