@@ -126,12 +126,15 @@ class FileDisk:
         self._folder = folder
         self._changed: dict[str, int] = {}
         """An open descriptor of each file with unsynced data. Syncing it also reports the errors of earlier writes."""
-        for name in (NAMES, *os.listdir(folder)):  # An earlier server may have died before it synced them.
+        for name in (NAMES, *self._names()):  # An earlier server may have died before it synced them.
             self._open(name, os.O_RDONLY)
         self._failure = ""
 
     async def names(self) -> list[str]:
-        return sorted(filter(NAME.fullmatch, os.listdir(self._folder)))  # Finder may have added its .DS_Store
+        return self._names()
+
+    def _names(self) -> list[str]:
+        return sorted(filter(NAME.fullmatch, os.listdir(self._folder)))  # without files such as .DS_Store or .nfs0001
 
     async def read(self, name: str) -> bytes:
         try:
@@ -150,18 +153,18 @@ class FileDisk:
         if not source.exists():
             raise ValueError(f"cannot rename {old!r} to {new!r}: there is no file {old!r}")
         with self._stops_at_errors():
+            if old != new:
+                self._forget(new)  # NFS replaces an open file in two steps, and a crash between them would lose it.
             source.rename(target)
             self._open(NAMES, os.O_RDONLY)
-        if old != new:
-            self._forget(new)
-            if old in self._changed:
-                self._changed[new] = self._changed.pop(old)
+        if old in self._changed:
+            self._changed[new] = self._changed.pop(old)
 
     async def remove(self, name: str) -> None:
         with self._stops_at_errors():
+            self._forget(name)  # On NFS, closing a file can fail, for example at a quota.
             self._path(name).unlink(missing_ok=True)
             self._open(NAMES, os.O_RDONLY)
-        self._forget(name)
 
     async def sync(self) -> None:
         with self._stops_at_errors():
