@@ -7,6 +7,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
+from labs.support.disk_space import Usage, usage_of
+from labs.support.file_locks import is_in_use, lock, lock_file, open_lock
 from labs.support.files import remove_tree
 
 MAX_CACHED_BUILDS: Final = 10
@@ -30,8 +32,9 @@ def claim_folder(place: Path) -> Iterator[None]:
     """
     with exclusive_lock(place.parent / _CACHE_LOCK_FILE):
         place.mkdir(exist_ok=True)
-        marker = os.open(place / _IN_USE_FILE, os.O_RDWR | os.O_CREAT, 0o666)
-        fcntl.flock(marker, fcntl.LOCK_SH)
+        marker = open_lock(place / _IN_USE_FILE)
+        if not lock(marker, fcntl.LOCK_SH):
+            (place / _IN_USE_FILE).touch()  # `is_in_use` then goes by its time
         (place / _LAST_USED_FILE).touch()
     try:
         yield
@@ -43,25 +46,38 @@ def claim_folder(place: Path) -> Iterator[None]:
             os.close(_locked[place])
         _locked[place] = marker
     finally:
-        with suppress(OSError):
-            _prune(place.parent)
+        prune(place.parent)
 
 
 @contextmanager
-def exclusive_lock(lock: Path) -> Iterator[None]:
+def exclusive_lock(file: Path) -> Iterator[None]:
     """Wait until no other process has locked this file, and lock it."""
-    lock.parent.mkdir(parents=True, exist_ok=True)
-    with lock.open("ab") as file:
-        fcntl.flock(file, fcntl.LOCK_EX)
+    file.parent.mkdir(parents=True, exist_ok=True)
+    with lock_file(file) as descriptor:
+        lock(descriptor, fcntl.LOCK_EX)
         yield
 
 
-def _prune(builds: Path) -> None:
-    """Delete the builds in this folder, except those in use and the `MAX_CACHED_BUILDS` most recently used."""
-    with exclusive_lock(builds / _CACHE_LOCK_FILE):
+def prune(builds: Path, limit: Usage | None = None) -> None:
+    """Delete the builds in this folder, except those in use and the `MAX_CACHED_BUILDS` most recently used.
+
+    With a `limit`, also delete the older builds that do not fit into it.
+    """
+    if not builds.is_dir():
+        return
+    with suppress(OSError), exclusive_lock(builds / _CACHE_LOCK_FILE):
         newest_first = sorted(builds.glob(f"*/{_LAST_USED_FILE}"), key=lambda file: -file.stat().st_mtime_ns)
-        for timestamp_file in newest_first[MAX_CACHED_BUILDS:]:
+        total = Usage()
+        for number, timestamp_file in enumerate(newest_first):
             place = timestamp_file.parent
-            with suppress(BlockingIOError), (place / _IN_USE_FILE).open("wb") as marker:
-                fcntl.flock(marker, fcntl.LOCK_EX | fcntl.LOCK_NB)  # raises `BlockingIOError` if the build is in use
-                remove_tree(place)
+            if limit:
+                total += usage_of(place)
+            if number >= MAX_CACHED_BUILDS or (limit and not total.fits(limit)):
+                _delete_if_unused(place)
+
+
+def _delete_if_unused(place: Path) -> None:
+    """Delete a build. No process can claim it meanwhile, because the caller has locked `_CACHE_LOCK_FILE`."""
+    marker = place / _IN_USE_FILE
+    if not marker.exists() or not is_in_use(marker):
+        remove_tree(place)

@@ -8,6 +8,7 @@
 | `clients/NAME` | The links with which other programs call the servers. `labs/store.py` uses them. |
 | `net` | A symbolic link to the socket files of the running cluster. It leads nowhere if the cluster does not run. |
 | `run` | The id of the run that has used this folder last, and the folder's inode number. A copy has another inode. |
+| `.lock` | The lock that other machines see, if the folder is on NFS. |
 
 The folder is locked while a cluster uses it. The system removes the lock when `lab up` ends, even if it is killed.
 """
@@ -16,6 +17,7 @@ import fcntl
 import os
 import re
 import shutil
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, Final
 
@@ -24,6 +26,7 @@ import msgspec
 from common import links, platforms
 from labs.live.layouts import Launch, Layout
 from labs.processes import leftovers
+from labs.support import file_locks
 from labs.support.exit_status import BadUsage
 from labs.support.files import allows_symlinks, is_empty
 from labs.support.paths import display_path
@@ -33,6 +36,7 @@ PENDING_DESCRIPTION_FILE: Final = "unfinished.json"
 """The file `cluster.json` has this name until the first start of the cluster has succeeded."""
 CLIENTS: Final = "clients"
 NET: Final = "net"
+LOCK_FILE: Final = ".lock"
 
 
 class ClusterDescription(msgspec.Struct):
@@ -70,13 +74,14 @@ class DataFolder:
         names = [step.name for step in layout.opening if isinstance(step, Launch) and not step.is_clerk]
         self._description = ClusterDescription(command, layout.suite.package, names, layout.clerk or {})
         self._peers = layout.peers
+        self._locks = ExitStack()
         try:
             _make(self.path)
-            self._lock = os.open(self.path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
             try:
-                fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                self._lock_on_this_machine()
                 self.is_new = self._check_data()
                 _check_symlinks(self.path, "--data")
+                self._lock_on_all_machines()
                 self._prepare(run)
             except BaseException:
                 self.close()
@@ -90,13 +95,33 @@ class DataFolder:
 
     def close(self) -> None:
         """Unlock the folder."""
-        os.close(self._lock)
+        self._locks.close()
+
+    def _lock_on_this_machine(self) -> None:
+        """Lock the folder itself, as earlier releases do. This needs no file in a folder that may yet be refused."""
+        descriptor = os.open(self.path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+        self._locks.callback(os.close, descriptor)
+        try:
+            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise
+        except OSError:  # some network file systems cannot lock a folder, and the other lock is enough
+            return
+
+    def _lock_on_all_machines(self) -> None:
+        descriptor = file_locks.open_lock(self.path / LOCK_FILE)
+        self._locks.callback(os.close, descriptor)
+        if not file_locks.lock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB):
+            raise BadUsage(
+                f"cannot lock {display_path(self.path)}, because its file system has no locks. "
+                "Give --data a folder on a local disk"
+            )
 
     def _check_data(self) -> bool:
         """Return True if the folder has no data yet. Raises `BadUsage` if this cluster cannot start from its data."""
         stored = read_description(self.path)
         if stored is None:
-            if not is_empty(self.path) and not (self.path / PENDING_DESCRIPTION_FILE).exists():
+            if not is_empty(self.path, [LOCK_FILE]) and not (self.path / PENDING_DESCRIPTION_FILE).exists():
                 raise BadUsage(
                     f"{display_path(self.path)} is not empty, and has no data of `lab up`. Choose an empty folder"
                 )

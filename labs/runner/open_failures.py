@@ -29,13 +29,12 @@ from labs.runner.options import TestOptions
 from labs.scoring.failure_headlines import headline
 from labs.scoring.results import Attempt, Failure
 from labs.support.paths import runs_folder
+from labs.support.run_pruning import RECORDS_FOLDER, RecordedFolders
 from labs.support.text import shown_part
 from labs.traces.events import Symptom
 
-RECORDS_FOLDER: Final = ".verdicts"
-"""The folder in `runs` with the records. They outlive the folders of their runs."""
 MAX_RECORDS: Final = 100
-"""The oldest records beyond this number are deleted. Each archive that is tested leaves one behind."""
+"""Each archive that is tested leaves a record. Beyond this number, the oldest without an open failure go first."""
 MAX_FAILED_VERSIONS: Final = 20
 """A verdict remembers this many versions of the code that have failed."""
 WORLDS: Final[tuple[World, ...]] = ("sim", "process")
@@ -78,6 +77,8 @@ class Verdict(msgspec.Struct, omit_defaults=True):
     """The newest one first. Real processes have none, because there a seed repeats nothing."""
     passed_seeds: tuple[int, int] = 0, 0
     """The first and the last seed of the last simulation that passed."""
+    folder: str = ""
+    """The folder of the last failure, relative to `runs`."""
 
     @property
     def is_unwritten(self) -> bool:
@@ -112,6 +113,7 @@ class Verdict(msgspec.Struct, omit_defaults=True):
             change = "failing with a new seed"
         self.code, self.failure, self.headline = code, signature, headline(failure.message)
         self.symptom = failure.finding.symptom
+        self.folder = _in_runs(failure.folder) or self.folder
         self.failed_code = [code, *(other for other in self.failed_code if other != code)][:MAX_FAILED_VERSIONS]
         if run is not None:
             self.add_failed_run(run)
@@ -140,6 +142,12 @@ class Verdict(msgspec.Struct, omit_defaults=True):
         return "fixed"
 
 
+def _in_runs(folder: str) -> str:
+    """Return a failure's folder relative to `runs`, or "" if it is elsewhere."""
+    runs = runs_folder()
+    return str(Path(folder).relative_to(runs)) if runs in Path(folder).parents else ""
+
+
 def _signature(failure: Failure) -> str:
     if failure.finding.unwritten:
         return _UNWRITTEN
@@ -156,19 +164,32 @@ class ShownFailure(msgspec.Struct):
     is_race: bool = False
 
 
-class SavedRecord(msgspec.Struct):
+class SavedRecord(RecordedFolders):
     """The file of a record. The paths are absolute, or empty for the default."""
 
     course: str
     submission: str
     patience: float
-    verdicts: dict[str, dict[str, Verdict]] = {}
+    verdicts: dict[str, dict[str, Verdict]] = msgspec.field(default_factory=dict)
     """The verdicts by the id of the test, and then by world."""
     shown: ShownFailure | None = None
 
     def verdict(self, test: str, world: str) -> Verdict:
         """Return the verdict of the test with this id. It is empty if the test has never run in this world."""
         return self.verdicts.setdefault(test, {}).setdefault(world, Verdict())
+
+    def open_verdicts(self) -> list[Verdict]:
+        """Return the verdicts with an open failure."""
+        return [verdict for by_world in self.verdicts.values() for verdict in by_world.values() if verdict.failure]
+
+    def note_open_folders(self) -> None:
+        """List the folders that pruning must spare: that of the shown failure, and then those of the newest runs."""
+        verdicts = [verdict for verdict in self.open_verdicts() if not verdict.is_unwritten]
+        folders = [verdict.folder for verdict in verdicts]
+        folders.sort(key=lambda folder: folder.partition("/")[0], reverse=True)
+        if self.shown and self.verdict(self.shown.test, self.shown.world).failure:
+            folders.insert(0, _in_runs(self.shown.folder))
+        self.open_folders = [folder for folder in dict.fromkeys(folders) if folder]
 
 
 class Record:
@@ -339,10 +360,22 @@ def _read(file: Path | None) -> SavedRecord | None:
 def _write(file: Path, saved: SavedRecord) -> None:
     file.parent.mkdir(parents=True, exist_ok=True)
     draft = file.with_suffix(f".{os.getpid()}")
-    draft.write_bytes(msgspec.json.encode(saved))
-    draft.replace(file)
-    for old in _newest_first(file.parent)[MAX_RECORDS:]:
-        old.unlink()
+    saved.note_open_folders()
+    try:
+        draft.write_bytes(msgspec.json.encode(saved))
+        draft.replace(file)
+    finally:
+        draft.unlink(missing_ok=True)
+    others = [other for other in _newest_first(file.parent) if other != file]
+    if len(others) >= MAX_RECORDS:
+        others.sort(key=_has_open_failure, reverse=True)
+        for old in others[MAX_RECORDS - 1 :]:
+            old.unlink(missing_ok=True)
+
+
+def _has_open_failure(file: Path) -> bool:
+    saved = _read(file)
+    return bool(saved and saved.open_verdicts())
 
 
 def _newest_first(folder: Path) -> list[Path]:

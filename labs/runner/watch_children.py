@@ -32,7 +32,7 @@ from labs.scoring.results import (
     read_attempts,
 )
 from labs.support.paths import python_path, runs_folder
-from labs.support.run_folders import LATEST_LINK
+from labs.support.run_pruning import LATEST_LINK
 
 STOP_TIMEOUT: Final = 20.0
 """Seconds that an interrupted run may take to clean up. After that it is killed, and its fork servers clean up."""

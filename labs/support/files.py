@@ -22,8 +22,9 @@ SYSTEM_FILE: Final = re.compile(
     r"|\.Spotlight-V100|\.Trashes|\.fseventsd|\.TemporaryItems"  # macOS, at the top of a drive
     r"|Thumbs\.db|[Dd]esktop\.ini|.*:Zone\.Identifier"  # Windows, also in the folders of WSL
     r"|\.directory"  # KDE
+    r"|\.nfs[0-9a-f]{8,}"  # NFS, for a deleted file that is still open
 )
-"""The names of the files and folders that file managers add without being asked."""
+"""The names of the files and folders that file managers and file systems add without being asked."""
 IGNORED_SUFFIXES: Final = ("~", "#", ".bak", ".orig", ".pyc")
 """The endings of backups and compiled files. They may still contain a solution that was deleted from the source."""
 

@@ -65,8 +65,10 @@ def editions() -> dict[Path, str]:
 
 
 def runs_folder() -> Path:
-    """Return the default folder for the files of runs."""
-    return root() / "runs" if is_checkout() else Path("runs").absolute()
+    """Return the default folder for the files of runs. It is in the checkout, unless the user cannot write there."""
+    runs = root() / "runs"
+    is_writable = os.access(runs if os.path.exists(runs) else root(), os.W_OK)
+    return runs if is_checkout() and is_writable else Path("runs").absolute()
 
 
 def how_to_install(extra: str) -> str:

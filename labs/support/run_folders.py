@@ -1,33 +1,18 @@
-"""The folders of runs: their names, when they are deleted, and the lock that lets one test run alone."""
+"""The folders of runs: their names, their creation, and the lock that lets one test run alone."""
 
 import fcntl
 import os
 import secrets
-import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from datetime import datetime
 from pathlib import Path
-from typing import IO, Final, NamedTuple
+from typing import NamedTuple
 
 from labs.support.exit_status import BadUsage
+from labs.support.file_locks import lock, lock_file, open_lock
 from labs.support.paths import display_path, runs_folder
-
-MAX_KEPT_RUNS: Final = 20
-"""How many runs keep their folders. Older folders are deleted."""
-MAX_TOTAL_BYTES: Final = 200 * 10**6
-"""Older folders are also deleted if all folders together have more bytes than this."""
-MIN_KEPT_RUNS: Final = 2
-"""This many of the newest runs keep their folders, however large they are."""
-LATEST_LINK: Final = "latest"
-MARKER_FILE: Final = ".made-by-lab"
-"""A file with this name marks a run folder that the user did not choose. Only such folders may be deleted.
-
-While a run is in progress, it holds a lock on its marker file, so that its folder is not deleted.
-"""
-
-_locked: list[IO[bytes]] = []
-"""The open marker files of this process's runs. The system unlocks them when the process ends, even if it is killed."""
+from labs.support.run_pruning import LATEST_LINK, MARKER_FILE, prune
 
 
 class Run(NamedTuple):
@@ -56,9 +41,8 @@ class Run(NamedTuple):
         except FileExistsError:
             return
         if self.prunable:
-            marker = (self.folder / MARKER_FILE).open("wb")
-            fcntl.flock(marker, fcntl.LOCK_SH)
-            _locked.append(marker)
+            # The descriptor stays open. The system ends its lock when this process ends, even if it is killed.
+            lock(open_lock(self.folder / MARKER_FILE), fcntl.LOCK_SH)
             _link_latest(self.folder)
             prune(self.folder.parent)
 
@@ -90,34 +74,6 @@ def find_run(name: str) -> Path:
     raise BadUsage(f"there is no run {name}. Name its folder, or a run in {display_path(runs_folder())}.")
 
 
-def prune(folder: Path) -> None:
-    """Delete all but the newest runs. Keep runs that are in progress, and folders that the user chose."""
-    markers = sorted(
-        (marker for marker in folder.glob(f"*/{MARKER_FILE}") if not marker.parent.is_symlink()), reverse=True
-    )
-    total_bytes = 0
-    for number, marker in enumerate(markers):
-        try:
-            with marker.open("r+b") as lock:
-                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                total_bytes += _size(marker.parent, lock)
-                if number >= MAX_KEPT_RUNS or (number >= MIN_KEPT_RUNS and total_bytes > MAX_TOTAL_BYTES):
-                    shutil.rmtree(marker.parent, ignore_errors=True)
-        except OSError:  # the run is in progress, or another process deletes the folder
-            continue
-
-
-def _size(run: Path, marker: IO[bytes]) -> int:
-    """Return the size of a finished run's folder in bytes. It is computed once, and then saved in the marker file."""
-    if (noted := marker.read()).isdigit():
-        return int(noted)
-    size = 0
-    for parent, _, names in os.walk(run):
-        size += sum(os.lstat(os.path.join(parent, name)).st_size for name in names)
-    marker.write(b"%d" % size)
-    return size
-
-
 class RunLock:
     """A lock for the tests of one run, in all its processes. Tests run in parallel, unless a test has to run alone."""
 
@@ -129,9 +85,9 @@ class RunLock:
         """Wait until this test may run, and hold the lock. If `alone` is true, no other test runs at the same time."""
         self._folder.mkdir(parents=True, exist_ok=True)
         # A test holds the lock `room` while it runs. It holds the lock `turnstile` only while it waits for `room`.
-        with (self._folder / ".gate").open("wb") as turnstile, (self._folder / ".room").open("wb") as room:
+        with lock_file(self._folder / ".gate") as turnstile, lock_file(self._folder / ".room") as room:
             # A test that waits to run alone keeps this lock, so no other can start.
-            fcntl.flock(turnstile, fcntl.LOCK_EX)
-            fcntl.flock(room, fcntl.LOCK_EX if alone else fcntl.LOCK_SH)
-            fcntl.flock(turnstile, fcntl.LOCK_UN)
+            lock(turnstile, fcntl.LOCK_EX)
+            lock(room, fcntl.LOCK_EX if alone else fcntl.LOCK_SH)
+            lock(turnstile, fcntl.LOCK_UN)
             yield

@@ -237,6 +237,23 @@ def test_a_damaged_record_is_an_empty_one_and_old_records_go(student, monkeypatc
     assert student.test() == ("failed",)
 
 
+def test_a_record_with_an_open_failure_outlives_newer_ones(student, monkeypatch):
+    monkeypatch.setattr(open_failures, "MAX_RECORDS", 2)
+    student.test(failing(1), patience=2)
+    for patience in (3, 4):
+        student.test(Solution(), patience=patience)
+    assert failing_tests(Options(course=COURSE, world="sim", patience=2)) == {SWEEP.id}
+
+
+def test_the_folder_of_a_failure_is_protected_until_it_is_fixed(student):
+    student.test(failing(1))
+    assert [student.folder / name for name in open_failures.latest().open_folders] == [
+        Path(student.attempt.failure.folder)
+    ]
+    student.test(Solution())
+    assert not open_failures.latest().open_folders
+
+
 @pytest.mark.parametrize(("can_save", "ending"), [(True, "lab debug"), (False, "--seed 1")])
 def test_plain_debug_is_offered_only_if_the_record_has_the_failure(student, can_save, ending):
     if not can_save:

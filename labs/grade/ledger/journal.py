@@ -22,7 +22,7 @@ from labs.grade.ledger.grades import RETRY_OUTCOMES, Grade, GradingStats, TestGr
 from labs.grade.ledger.grading_paths import GradingPaths
 from labs.runner.discovery import current_id
 from labs.scoring.results import Attempt
-from labs.support import disk_space, jsonlines, paths
+from labs.support import disk_space, file_locks, jsonlines, paths
 from labs.support.exit_status import BadUsage
 
 JOURNAL_FILE: Final = "journal.jsonl"
@@ -374,19 +374,21 @@ def now() -> float:
 def locked(folder: Path) -> Iterator[None]:
     """Lock the output folder, so that no other command writes to it.
 
-    Raises `BadUsage` if it is already locked, or if the disk becomes full.
+    Raises `BadUsage` if it is already locked or cannot be locked, or if the disk becomes full.
     """
-    with (folder / ".lock").open("a") as lock:
+    with file_locks.lock_file(folder / ".lock") as lock:
         try:
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except OSError:
+            has_locks = file_locks.lock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
             raise BadUsage(f"another lab grade works in {folder}: wait for it, or use another folder") from None
+        if not has_locks:
+            raise BadUsage(f"cannot lock {folder}, because its file system has no locks. Use a folder on a local disk")
         try:
             yield
         except OSError as error:
             if error.errno not in disk_space.DISK_FULL_ERRNOS:
                 raise
             raise BadUsage(
-                f"the disk is full, so the grading in {folder} has stopped. This costs nobody points. "
+                f"{disk_space.problem(error.errno)}, so the grading in {folder} has stopped. This costs nobody points. "
                 "Free some space, and run the same command again"
             ) from None

@@ -1,0 +1,173 @@
+"""Keep the folder `runs` within a size that suits a disk quota.
+
+If it is too large, files are deleted in this order, until the rest fits:
+
+1. Old runs without an open failure, the oldest first.
+2. In the other runs, the reports, which `lab show` can make again, and the folders of tests without an open failure.
+3. The large files of open failures, except the most important one. Their messages stay in the results of their run.
+4. The folders of these failures, and at last their runs. The record of open failures still has their seeds.
+
+Runs in progress, and folders that the user chose, are neither counted nor deleted.
+"""
+
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from labs.support import file_locks
+from labs.support.disk_space import Usage, usage_of
+from labs.support.files import remove_tree
+
+MAX_KEPT_RUNS: Final = 20
+"""Older runs are deleted, unless they have an open failure."""
+MAX_USAGE: Final = Usage(bytes=100 * 10**6, files=10_000)
+"""The limit for all finished runs, the builds and the records together."""
+MAX_BUILDS_USAGE: Final = Usage(bytes=30 * 10**6, files=3_000)
+"""The share of the builds. `labs.building.build_cache` deletes them."""
+LARGE_FILE_BYTES: Final = 64 * 1024
+
+LATEST_LINK: Final = "latest"
+BUILDS_FOLDER: Final = ".builds"
+RECORDS_FOLDER: Final = ".verdicts"
+"""The folder in `runs` with the records of open failures. They outlive the folders of their runs."""
+MARKER_FILE: Final = ".made-by-lab"
+"""A file with this name marks a run folder that the user did not choose. Only such folders may be deleted.
+
+While a run is in progress, it holds a lock on its marker file. Afterwards, the file has the folder's `Usage`.
+"""
+
+
+class RecordedFolders(msgspec.Struct, kw_only=True):
+    """The part of a record that protects files."""
+
+    open_folders: list[str] = []
+    """The folder of each open failure, relative to `runs`. The most important one is first."""
+
+
+def prune(folder: Path, finished: Path | None = None) -> None:
+    """Delete files in `folder` until it fits `MAX_USAGE`. `finished` is a run of this process that has just ended."""
+    runs = sorted((file.parent for file in folder.glob(f"*/{MARKER_FILE}")), reverse=True)
+    runs = [run for run in runs if not run.is_symlink()]
+    usages = {}
+    for run in runs:
+        with suppress(OSError):  # the run belongs to another user, or another process deletes it
+            if usage := _usage_if_finished(run, is_finished=run == finished):
+                usages[run] = usage
+    if not usages:
+        return
+    total = sum(usages.values(), _usage_besides_runs(folder))
+    if len(runs) <= MAX_KEPT_RUNS and total.fits(MAX_USAGE):
+        return
+    failures = _open_failures(folder, list(usages))
+    # Names have the local time, so after a change of the clock the latest run does not have the greatest name.
+    latest = folder / (folder / LATEST_LINK).resolve().name
+    newest = finished or (latest if latest in usages else max(usages))
+    needed = {newest, latest, *(_run_of(failure, folder) for failure in failures)}
+    for run in reversed(usages):
+        if run not in needed and (run in runs[MAX_KEPT_RUNS:] or not total.fits(MAX_USAGE)):
+            _delete(run)
+            total -= usages[run]
+    kept = [run for run in reversed(usages) if run in needed]
+    if not total.fits(MAX_USAGE):
+        with suppress(OSError):  # another process prunes, too
+            _trim(_dispensable(kept, failures, {newest, latest}), total)
+        for run in kept:
+            _measure(run)
+
+
+def _trim(paths: Iterator[Path], total: Usage) -> None:
+    """Delete these files and folders, one after the other, until `total` fits the limit."""
+    for path in paths:
+        total -= usage_of(path)
+        _delete(path)
+        if total.fits(MAX_USAGE):
+            return
+
+
+def _usage_if_finished(run: Path, is_finished: bool) -> Usage | None:
+    """Return the usage of a run, or None if it is in progress. Measure it again if `lab show` has added files."""
+    marker = run / MARKER_FILE
+    if not is_finished and file_locks.is_in_use(marker):
+        return None
+    if max(entry.lstat().st_mtime_ns for entry in run.iterdir()) <= marker.stat().st_mtime_ns:
+        with suppress(msgspec.MsgspecError):  # earlier releases wrote only the bytes
+            return msgspec.json.decode(marker.read_bytes(), type=Usage)
+    return _measure(run)
+
+
+def _measure(run: Path) -> Usage:
+    """Return the usage of a finished run, and save it in the marker file if there is space."""
+    usage = usage_of(run)
+    with suppress(OSError):
+        (run / MARKER_FILE).write_bytes(msgspec.json.encode(usage))
+    return usage
+
+
+def _usage_besides_runs(folder: Path) -> Usage:
+    """Return the usage of the records and the builds. A build that exceeds its share does not displace the runs."""
+    builds = usage_of(folder / BUILDS_FOLDER)
+    builds = Usage(min(builds.bytes, MAX_BUILDS_USAGE.bytes), min(builds.files, MAX_BUILDS_USAGE.files))
+    return builds + usage_of(folder / RECORDS_FOLDER)
+
+
+def _open_failures(folder: Path, runs: list[Path]) -> list[Path]:
+    """Return the folders of the open failures in these runs, the most important first."""
+    by_time = {}
+    for file in (folder / RECORDS_FOLDER).glob("*.json"):
+        with suppress(OSError, msgspec.MsgspecError):
+            record = msgspec.json.decode(file.read_bytes(), type=RecordedFolders)
+            by_time[file.stat().st_mtime_ns, file] = [folder / name for name in record.open_folders]
+    failures = [failure for key in sorted(by_time, reverse=True) for failure in by_time[key]]
+    return [failure for failure in failures if _run_of(failure, folder) in runs]
+
+
+def _run_of(path: Path, folder: Path) -> Path | None:
+    return next((each for each in (path, *path.parents) if each.parent == folder), None)
+
+
+def _dispensable(runs: list[Path], failures: list[Path], newest: set[Path]) -> Iterator[Path]:
+    """Yield the files and folders of steps 2 to 4, in the order of their deletion. `runs` has the oldest first."""
+    tests = {run: _tests_in(run, failures) for run in runs}
+    ranks: dict[Path, int] = {}  # for each folder with open failures, the position of the most important one
+    for rank, failure in enumerate(failures):
+        for place in (failure, *failure.parents):
+            ranks.setdefault(place, rank)
+    for run in runs:
+        yield from run.glob("*.html")
+        closed = [test for test in tests[run] if test not in ranks]
+        yield from sorted(closed, key=lambda test: usage_of(test).bytes, reverse=True)
+    others = [test for run in runs for test in tests[run] if ranks.get(test, 0) > 0]
+    others.sort(key=lambda test: ranks[test], reverse=True)
+    for test in others:
+        yield from [file for file in test.rglob("*") if file.is_file() and file.stat().st_size > LARGE_FILE_BYTES]
+    yield from others
+    yield from (run for run in runs if run not in newest and ranks.get(run) != 0)
+
+
+def _tests_in(run: Path, failures: list[Path]) -> list[Path]:
+    """Return the folders of a run's tests. They are named `SUITE/TEST`, or `TEST` for a test outside of the project."""
+    tests = []
+    for child in run.iterdir():
+        if child.is_dir() and not child.is_symlink():
+            tests += [child] if child in failures else list(child.iterdir())
+    return tests
+
+
+def _delete(path: Path) -> None:
+    """Delete a file or a folder. A run loses its marker last, so that a later run deletes what is left now.
+
+    NFS keeps a file that some process has open, such as a log in a pager.
+    """
+    with suppress(OSError):
+        if path.is_symlink() or not path.is_dir():
+            path.unlink()
+        elif not (path / MARKER_FILE).exists():
+            remove_tree(path)
+        else:
+            for entry in set(path.iterdir()) - {path / MARKER_FILE}:
+                _delete(entry)
+            if len(list(path.iterdir())) == 1:
+                remove_tree(path)
