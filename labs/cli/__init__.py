@@ -11,7 +11,6 @@
 These modules only declare the commands. Each command imports its implementation when it runs, so `lab` starts quickly.
 """
 
-import errno
 import io
 import sys
 from typing import NoReturn
@@ -20,7 +19,8 @@ import click
 
 from labs.cli import course_commands, debugging_commands, grading_commands, maintainer_commands, student_commands  # noqa: F401 (importing these modules adds their commands to `lab`)
 from labs.cli.root_command import lab
-from labs.support.exit_status import EXIT_BAD_USAGE, EXIT_INTERRUPTED, BadUsage, redirect_to_devnull
+from labs.support.disk_space import DISK_FULL_ERRNOS, DiskFull
+from labs.support.exit_status import EXIT_BAD_USAGE, EXIT_INCONCLUSIVE, EXIT_INTERRUPTED, BadUsage, redirect_to_devnull
 from labs.support.paths import HARNESS_FOLDER
 
 __all__ = ["lab", "main"]
@@ -60,8 +60,11 @@ def main() -> NoReturn:
         _fail(str(error))
     except (click.Abort, KeyboardInterrupt):
         sys.exit(EXIT_INTERRUPTED)
+    except DiskFull as error:
+        _flush_or_discard_output()
+        _fail(str(error), EXIT_INCONCLUSIVE)
     except OSError as error:
-        if error.errno != errno.ENOSPC:
+        if error.errno not in DISK_FULL_ERRNOS:
             raise
         _flush_or_discard_output()
         _fail(f"cannot write: {error.strerror}")
@@ -76,9 +79,9 @@ def _flush_or_discard_output() -> None:
         redirect_to_devnull(sys.stdout.fileno())
 
 
-def _fail(text: str) -> NoReturn:
+def _fail(text: str, status: int = EXIT_BAD_USAGE) -> NoReturn:
     """Print an error message, and exit."""
     from labs.support.text import printable
 
     print(f"lab: {printable(text)}", file=sys.stderr)  # the text may contain names from a submission
-    sys.exit(EXIT_BAD_USAGE)
+    sys.exit(status)

@@ -10,7 +10,7 @@ from labs.cli.root_command import lab
 from labs.cli.shared_options import language_option, open_option
 from labs.course import Course
 from labs.runner.options import DEFAULT_SUBMISSION, DURATION, FOLDER, NEW_FILE, TestOptions, with_options
-from labs.support import paths
+from labs.support import disk_space, paths
 from labs.support.exit_status import EXIT_PASSED, BadUsage
 from labs.support.gc_tuning import gc_freeze_after
 
@@ -36,6 +36,7 @@ from labs.support.gc_tuning import gc_freeze_after
     metavar="TIME",
     help="Simulate the tests with new seeds until one fails, or until this time is over, such as 90s, 5m or 2h.",
 )
+@disk_space.raising_disk_full()
 def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int:
     """Run the graded tests.
 

@@ -7,6 +7,7 @@
 * `keyword_expression`: The parser for the expressions of `-k`.
 * `run_suites`: Starts pytest on the selected tests, and writes the results.
 * `built_programs`: The built servers of a submission. `prebuild_plugin` builds them before the first test.
+* `disk_plugin`: Stops a run if the disk is full, and prunes `runs` afterwards.
 * `parametrization`: The runs of a test in each world. `order` decides which tests run first.
 * `pytest_plugin`: Makes pytest run a graded test in real processes, in the simulation, or in both.
 * `pytest_options`, `pytest_selection`: The options of that plugin, and the tests that it lets plain `pytest` collect.

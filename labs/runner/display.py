@@ -100,6 +100,8 @@ class Reporter:
         """Errors outside of the tests, as text."""
         self.unbuilt: set[str] = set()
         """The suites whose build has failed. The user has seen the error, so these suites' tests are not shown."""
+        self.shows_results = True
+        """False if the run has no results, because the disk is full."""
         self.interrupted = False
         """Whether the user stopped the run early."""
         self._seeds_left = ""
@@ -142,7 +144,8 @@ class Reporter:
         """Show the results, unless the run ended with `BadUsage` before it began, or no suite could be built."""
         if self._live is not None:
             self._live.stop()
-        if RUN_KEY in config.stash and any(each.suite not in self.unbuilt for each in self._expected.values()):
+        has_begun = RUN_KEY in config.stash and any(each.suite not in self.unbuilt for each in self._expected.values())
+        if has_begun and self.shows_results:
             self._show_results()
 
     def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:

@@ -18,6 +18,7 @@ from labs.course.submission import check_given_files, check_runnable, commands, 
 from labs.processes import available_resources
 from labs.runner.course_overrides import load_course
 from labs.runner.discovery import warn_once
+from labs.runner.disk_plugin import FullDiskPlugin, check_space, prune_after
 from labs.runner.display import Reporter, Terminal
 from labs.runner.graded_item import GradedItem
 from labs.runner.last_screen import Simplifier
@@ -50,6 +51,7 @@ MAX_QUICK_REPORT_BYTES: Final = 4 * 1024**2
 
 def run(options: TestOptions, simplify: Simplifier | None = None) -> int:
     """Run the tests and show the results. Return the exit status. Raises `BadUsage`."""
+    check_space(options)
     items = selected(options)
     _check_outputs(options)
     _check_folders(options, items)
@@ -77,11 +79,12 @@ def run(options: TestOptions, simplify: Simplifier | None = None) -> int:
         if prompt:
             reporter.animated = False
         os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"  # an installed plugin could skip, repeat or stop tests
-        plugins = [reporter, PrebuildPlugin(suites, reporter)]
+        plugins = [reporter, PrebuildPlugin(suites, reporter), FullDiskPlugin(options, reporter)]
         code = pytest.main([*_arguments(options, items, workers), *prompt], plugins=plugins)
         if options.coverage:
             reporter.console.out(_coverage(options, suites, reporter.folder), highlight=False)
     results = reporter.results()
+    prune_after(options, reporter.folder)
     encoded = _save(options, lab, reporter)  # again, because a simpler run may have changed a failure's message
     if options.json:
         options.json.write_bytes(encoded)

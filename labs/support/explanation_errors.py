@@ -13,6 +13,8 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from labs.support.disk_space import DISK_FULL_ERRNOS
+
 NOTE: Final = "Explaining this failure hit a bug in the harness, not in your code."
 TRACEBACK_FILE: Final = "explanation-error.txt"
 STRICT_VARIABLE: Final = "LAB_STRICT"
@@ -24,7 +26,9 @@ def caught(keep: Callable[[str], object]) -> Iterator[None]:
     """If the block raises an exception, pass its traceback to `keep`, and continue below the block."""
     try:
         yield
-    except Exception:
+    except Exception as error:
+        if isinstance(error, OSError) and error.errno in DISK_FULL_ERRNOS:
+            return  # this is no bug, and the command reports it when it saves its results
         if os.environ.get(STRICT_VARIABLE) == "1":
             raise
         keep(traceback.format_exc())
