@@ -9,10 +9,10 @@ import asyncio
 import contextlib
 import re
 import secrets
+import socket
 from collections import deque
 from collections.abc import Sequence
 from importlib import resources
-from socket import SocketType
 from typing import Any, Final
 
 import msgspec
@@ -96,7 +96,7 @@ class Panel:
 
     # --- start and end -----------------------------------------------------------------------------------------------
 
-    async def start(self, listener: SocketType) -> str:
+    async def start(self, listener: socket.socket) -> str:
         """Start the server on a listening socket, and return the address of the page."""
         app = web.Application(middlewares=[self._guard])
         app.add_routes(
@@ -118,9 +118,9 @@ class Panel:
         """Close all connections and stop the server."""
         if self._updating is not None:
             self._updating.cancel()
-        for socket in list(self._pages):
+        for websocket in list(self._pages):
             with contextlib.suppress(Exception):
-                await asyncio.wait_for(socket.close(), CLOSE_TIMEOUT)
+                await asyncio.wait_for(websocket.close(), CLOSE_TIMEOUT)
         if self._runner is not None:
             await self._runner.cleanup()
 
@@ -158,23 +158,23 @@ class Panel:
         self._check_token(request)
         if "Origin" not in request.headers:
             raise web.HTTPForbidden(text="expected a WebSocket of the panel's own page\n")
-        socket = web.WebSocketResponse(heartbeat=HEARTBEAT_INTERVAL, max_msg_size=MAX_MESSAGE_BYTES, compress=False)
-        await socket.prepare(request)
-        await self._send(socket, self._hello())
-        self._pages.add(socket)
+        websocket = web.WebSocketResponse(heartbeat=HEARTBEAT_INTERVAL, max_msg_size=MAX_MESSAGE_BYTES, compress=False)
+        await websocket.prepare(request)
+        await self._send(websocket, self._hello())
+        self._pages.add(websocket)
         tasks: set[asyncio.Task[None]] = set()
         try:
-            async for message in socket:
+            async for message in websocket:
                 if message.type is not WSMsgType.TEXT:
                     break
-                task = asyncio.create_task(self._answer(socket, message.data))
+                task = asyncio.create_task(self._answer(websocket, message.data))
                 tasks.add(task)
                 task.add_done_callback(tasks.discard)
         finally:
-            self._pages.discard(socket)
+            self._pages.discard(websocket)
             for task in tasks:
                 task.cancel()
-        return socket
+        return websocket
 
     def _hello(self) -> dict[str, Any]:
         """Return the first message to a page."""
@@ -198,12 +198,12 @@ class Panel:
     def _state(self) -> dict[str, Any]:
         return {"picture": self._session.picture(), "choices": choices_of(self._session)}
 
-    async def _answer(self, socket: web.WebSocketResponse, text: str) -> None:
+    async def _answer(self, websocket: web.WebSocketResponse, text: str) -> None:
         """Answer a message from a page. `text` should be an `PanelRequest` in JSON."""
         try:
             ask = msgspec.json.decode(text, type=PanelRequest)
         except msgspec.DecodeError as error:
-            await self._send(socket, {"refused": str(error)})
+            await self._send(websocket, {"refused": str(error)})
             return
         answer: dict[str, Any] = {"answer": ask.id}
         if ask.line is not None:
@@ -214,7 +214,7 @@ class Panel:
             answer["text"] = (
                 session_scripts.as_test(self._session) if ask.save == "py" else session_scripts.as_script(self._session)
             )
-        await self._send(socket, answer)
+        await self._send(websocket, answer)
 
     async def _execute(self, line: str) -> dict[str, Any]:
         """Carry out a command from a page, and return the fields for the answer."""
@@ -274,11 +274,11 @@ class Panel:
 
     def _broadcast(self, message: dict[str, Any]) -> None:
         text = self._encode(message).decode()
-        for socket in list(self._pages):
-            asyncio.get_running_loop().create_task(_send_text(socket, text))
+        for websocket in list(self._pages):
+            asyncio.get_running_loop().create_task(_send_text(websocket, text))
 
-    async def _send(self, socket: web.WebSocketResponse, message: dict[str, Any]) -> None:
-        await _send_text(socket, self._encode(message).decode())
+    async def _send(self, websocket: web.WebSocketResponse, message: dict[str, Any]) -> None:
+        await _send_text(websocket, self._encode(message).decode())
 
 
 def _with_roles(events: Sequence[tuple[Event, list[RoleChange]]]) -> dict[str, Any]:
@@ -297,9 +297,9 @@ def _command_fields(command: LiveCommand) -> dict[str, Any]:
     return {name: getattr(command, name) for name in ("usage", "summary", "example", "topic", "recorded")}
 
 
-async def _send_text(socket: web.WebSocketResponse, text: str) -> None:
+async def _send_text(websocket: web.WebSocketResponse, text: str) -> None:
     with contextlib.suppress(ConnectionError, RuntimeError):  # the page has been closed
-        await socket.send_str(text)
+        await websocket.send_str(text)
 
 
 async def _add_headers(request: web.Request, response: web.StreamResponse) -> None:
