@@ -23,7 +23,7 @@ import pytest
 from common.main import new_event_loop
 from labs.cluster.grading import grading_info_of
 from labs.course import read_course
-from labs.runner.order import long_first
+from labs.runner.order import long_first_shares
 from labs.runner.pytest_plugin import variant_of
 from labs.simulation import worker_pool
 from labs.support.explanation_errors import STRICT_VARIABLE
@@ -88,7 +88,8 @@ def pytest_start_the_longest_tests_first(config: pytest.Config, items: list[pyte
     yield
     if hasattr(config, "workerinput"):
         items.sort(key=lambda item: not item.get_closest_marker("long"))
-        items[:] = long_first(items, _is_long, config.workerinput["workercount"])
+        shares = long_first_shares(items, _is_long, config.workerinput["workercount"])
+        items[:] = [item for share in shares for item in share]
 
 
 def _is_long(item: pytest.Function) -> bool:

@@ -25,7 +25,7 @@ def grading_options(command: Callable[..., int]) -> Callable[..., int]:
             "--workers",
             type=click.IntRange(min=1),
             metavar="N",
-            help="Run this many tests of each submission in parallel.  [default: 1, or more with few submissions]",
+            help="Run this many tests of each submission in parallel.  [default: more while cores are idle]",
         ),
         click.option(
             "--seconds",

@@ -13,9 +13,11 @@ T = TypeVar("T")
 POLL: Final = 0.02
 """Seconds between two checks of a condition that a test waits for."""
 BACKOFF_AFTER_SECONDS: Final = 2.0
-"""Seconds after which a simulated wait may check less often. Most waits that take so long will fail."""
+"""Seconds after which a wait may check less often. Most waits that take so long will fail."""
 BACKOFF_FRACTION: Final = 0.2
 """After `BACKOFF_AFTER_SECONDS`, the pause between two checks is this fraction of the time since then."""
+MAX_REAL_PAUSE: Final = 0.2
+"""The longest such pause in real processes, in seconds. The pauses count towards the time limit of the whole test."""
 SERVER_CHECK_INTERVAL: Final = 0.1
 """While a test waits for a task, it checks this often whether a server has ended, in seconds."""
 
@@ -117,8 +119,8 @@ class Timing(ABC):
         Raises `NotInTime` if the condition is still false after `within` seconds, multiplied by `patience`. `what`
         describes the condition in the error message. `every` is the number of seconds between two checks.
 
-        Set `back_off` if the condition stays true once it is true. A long wait in the simulation then checks less and
-        less often, so it fails sooner in real time, but it may return late. The time limit is the same.
+        Set `back_off` if the condition stays true once it is true. A long wait then checks less and less often, so it
+        needs less CPU time, but it may return late. The time limit is the same.
         """
         started = self.now()
         while True:
@@ -133,7 +135,9 @@ class Timing(ABC):
                 description = what if isinstance(what, str) else what()
                 raise NotInTime(f"waited {limit:g} s for this: {description}")
             pause = every
-            if back_off and self.world == "sim":
+            if back_off:
                 longer_pause = min((waited - BACKOFF_AFTER_SECONDS) * BACKOFF_FRACTION, limit - waited)
+                if self.world == "process":
+                    longer_pause = min(longer_pause, MAX_REAL_PAUSE)
                 pause = max(every, longer_pause)
             await self.sleep(pause)

@@ -60,9 +60,8 @@ def process_limit() -> ProcessLimit | None:
     of_user, _ = resource.getrlimit(resource.RLIMIT_NPROC)
     if of_user != resource.RLIM_INFINITY and os.getuid() != 0:  # the kernel ignores this limit for root
         limits.append(ProcessLimit("ulimit -u", of_user, _processes_of_user()))
-    for group in control_groups.own():
-        if (of_group := group.max_processes()) != math.inf:
-            limits.append(ProcessLimit("pids.max", int(of_group), group.processes()))
+    groups = [group for group in control_groups.own() if group.max_processes() != math.inf]
+    limits += [ProcessLimit("pids.max", int(group.max_processes()), group.processes()) for group in groups]
     return min(limits, key=lambda limit: limit.free, default=None)
 
 

@@ -3,14 +3,12 @@
 `Reporter` is a pytest plugin. It replaces pytest's own terminal reporter in the main process.
 """
 
-import subprocess
 import sys
 import time
 from collections.abc import Callable, Generator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
-from warnings import WarningMessage
 
 import msgspec
 import pytest
@@ -22,17 +20,15 @@ from rich.progress_bar import ProgressBar
 from rich.table import Table
 from rich.text import Text
 
-from labs.processes.process_control import CRASH_SIGNALS
 from labs.runner import captured_output, failure_text, points_summary
 from labs.runner.graded_item import GradedItem
-from labs.runner.hang_warning import HangWarning
 from labs.runner.in_simulation import SeedsInterrupted
 from labs.runner.last_screen import FinishedRun, LastScreen, Simplifier, gets_ctrl_c
 from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions
 from labs.runner.parametrization import blank_attempts
 from labs.runner.points_summary import STATUS_COLOURS
-from labs.runner.pytest_plugin import RUN_KEY
+from labs.runner.pytest_plugin import RUN_KEY, RUNNER_KEY
 from labs.scoring.failure_headlines import unimplemented_headline
 from labs.scoring.results import (
     ATTEMPTS_FILE,
@@ -51,6 +47,7 @@ from labs.support.text import pluralize, printable
 
 MAX_RUNNING_LINES: Final = 8
 """The greatest number of running tests that the terminal shows at once."""
+REFRESHES_PER_SECOND: Final = 5
 
 
 class Terminal(Console):
@@ -85,6 +82,8 @@ class Reporter:
         """The lines that have been printed about unwritten code. Each stands for all tests that reach it."""
         self.animated = console.is_terminal
         """Whether to show the running tests. Turn this off for a debugger, whose prompt they would overwrite."""
+        self.has_own_thread = True
+        """Whether a thread redraws the running tests. Otherwise, somebody has to call `refresh`."""
         self._simplify = simplify
         self.console = console
         self.heading = heading
@@ -112,6 +111,7 @@ class Reporter:
         self._finished = 0
         """The number of finished pytest items."""
         self._live: Live | None = None
+        self._refreshed_at = 0.0
 
     # --- hooks of pytest ---------------------------------------------------------------------------------------------
 
@@ -130,12 +130,17 @@ class Reporter:
         run = config.stash[RUN_KEY]
         run.make_folder()
         self.folder = run.folder
+        config.stash[RUNNER_KEY].explain_early = self._explain_early
 
     def pytest_sessionstart(self) -> None:
         """In a terminal, start to show the running tests. Elsewhere, each finished test prints a line."""
         if self.animated:
             self._live = Live(
-                get_renderable=self._live_view, console=self.console, transient=True, refresh_per_second=5
+                get_renderable=self._live_view,
+                console=self.console,
+                transient=True,
+                auto_refresh=self.has_own_thread,
+                refresh_per_second=REFRESHES_PER_SECOND,
             )
             self._live.start()
 
@@ -149,10 +154,8 @@ class Reporter:
             self._show_results()
 
     def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
-        """Remember whether the user stopped the run. With `-x`, pytest also calls this hook after a failure."""
-        from xdist.dsession import Interrupted as StoppedAfterFailure  # a run without workers need not import it
-
-        self.interrupted = not isinstance(excinfo.value, StoppedAfterFailure)
+        """Remember that the user stopped the run."""
+        self.interrupted = True
         self._seeds_left = str(excinfo.value) if isinstance(excinfo.value, SeedsInterrupted) else ""
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
@@ -181,22 +184,9 @@ class Reporter:
             self._attempts[report.nodeid] = attempt = self._expected[report.nodeid]
             attempt.failure = Failure(report.longreprtext, seed=0, replay="", folder=str(self.folder))
             attempt.failure.tidy()
-            has_worker_died = report.when not in ("setup", "call", "teardown")
-            if has_worker_died:
-                self._judge_dead_worker(report, attempt)
-                self.pytest_runtest_logfinish(report.nodeid)  # the dead worker cannot call this hook
-
-    def _judge_dead_worker(self, report: pytest.TestReport, attempt: Attempt) -> None:
-        """Make a test inconclusive if its worker was killed, for example because other programs needed the memory."""
-        try:
-            was_killed = _was_killed(report)
-        except AttributeError as error:
-            advice = "Install the versions of pytest-xdist and execnet that requirements.txt names."
-            self.problems.append(f"Cannot tell whether the worker of {report.nodeid} was killed: {error}. {advice}")
-            return
-        if was_killed:
-            attempt.status = "inconclusive"
-            attempt.runs = attempt.undecided = 1
+            if getattr(report, "is_inconclusive", False):  # its worker was killed, see `dispatcher`
+                attempt.status = "inconclusive"
+                attempt.runs = attempt.undecided = 1
 
     def pytest_runtest_logfinish(self, nodeid: str) -> None:
         """Write the result of a test to `attempts.jsonl`, and print it if there is no terminal."""
@@ -214,16 +204,20 @@ class Reporter:
             if self._live is None:
                 self._announce()
 
-    def pytest_warning_recorded(self, warning_message: WarningMessage, nodeid: str) -> None:
-        """Print the explanation of a test that has hung (see `hang_warning`), if the run will end with that test."""
-        if warning_message.category is not HangWarning:
-            return
-        rank = next(blank.rank for blank in self._expected.values() if blank.item_id == nodeid)
+    # --- while it runs -----------------------------------------------------------------------------------------------
+
+    def refresh(self) -> None:
+        """Redraw the running tests, unless that was done just now."""
+        if self._live is not None and time.monotonic() - self._refreshed_at >= 1 / REFRESHES_PER_SECOND:
+            self._refreshed_at = time.monotonic()
+            self._live.refresh()
+
+    def _explain_early(self, test: str, explanation: str) -> None:
+        """Print the explanation of a test that has hung, if the run will end with that test."""
+        rank = next(blank.rank for blank in self._expected.values() if blank.item_id == test)
         first = self._first_failure()
         if self._has_finished_before(rank) and (first is None or first.rank > rank):
-            self.console.out(printable(str(warning_message.message)), highlight=False)
-
-    # --- while it runs -----------------------------------------------------------------------------------------------
+            self.console.out(printable(explanation), highlight=False)
 
     def _first_failure(self) -> Attempt | None:
         """Return the failure that the last screen would show if the run ended now."""
@@ -378,15 +372,3 @@ class Reporter:
                 self._report(self)
             with screen.catching_errors():
                 screen.check_lower_services(status.update)
-
-
-def _was_killed(report: pytest.TestReport) -> bool:
-    """Whether the worker that died during this test was killed from outside, and did not crash or exit by itself.
-
-    This uses private attributes, because pytest-xdist has no public way to get a worker's exit status.
-    Raises `AttributeError` if a new version has renamed them.
-    """
-    with suppress(subprocess.TimeoutExpired):
-        signal_number: int = -report.node.gateway._io.popen.wait(timeout=5)
-        return signal_number > 0 and signal_number not in CRASH_SIGNALS
-    return False

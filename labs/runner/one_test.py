@@ -38,8 +38,11 @@ class Runner:
         self.programs = ProgramCache(launcher, options)
         self.processes = ProcessRunner(launcher, self.programs, options, run_lock)
         self.simulation = SimRunner(self.programs, options, sim_workers)
-        self.explain_early: Callable[[GradedItem, Failure], None] | None = None
-        """Called before an essential test that has hung is repeated."""
+        self.explain_early: Callable[[str, str], None] = lambda test, explanation: None
+        """Called with the id and the explanation of an essential test that has hung, before it is repeated.
+
+        The second run only decides about the points, so the user need not wait for it to read the explanation.
+        """
 
     def close(self) -> None:
         """Stop all processes that were started."""
@@ -80,8 +83,9 @@ class Runner:
         fails every time. A subtle mistake rarely fails twice, and must not cost that much.
         """
         assert report.failure
-        if world == "process" and self.processes.has_hung and self.explain_early:
-            self.explain_early(item, report.failure)
+        if world == "process" and self.processes.has_hung:
+            heading = f"{item.grade.title}: this essential test hangs. It now runs once more, only for the points."
+            self.explain_early(item.id, f"{heading}\n{report.failure.message}\n{report.failure.hang_report}")
         seed = report.failure.seed + report.runs
         runner = self.processes if world == "process" else self.simulation
         status = runner.repeat(item, seed, folder / "repeated")

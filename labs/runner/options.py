@@ -166,7 +166,7 @@ class TestOptions:
         "workers",
         type=click.IntRange(min=0),
         metavar="WORKERS",
-        help="Tests to run in parallel. 0: one after the other, in this process.",
+        help="Tests to run in parallel. 0: one after the other, in this process.  [default: more while cores are idle]",
     )
     submission: Path | None = _option(
         "--submission",

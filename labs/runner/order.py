@@ -73,18 +73,21 @@ def _listed(file: Path) -> list[str]:
         return []
 
 
-def long_first(tests: Sequence[T], is_long: Callable[[T], bool], workers: int) -> list[T]:
-    """Reorder tests so that each worker's share begins with long ones. The others keep their order.
+def long_first_shares(tests: Sequence[T], is_long: Callable[[T], bool], workers: int) -> list[list[T]]:
+    """Divide tests among workers, so that each share begins with long ones. The others keep their order.
 
-    With `--dist worksteal`, pytest-xdist cuts the list into one piece for each worker. If the tests do not divide
-    evenly, the last pieces have one test more. This function builds pieces of the same sizes.
+    Each worker then continues in another part of the list. So tests that mostly wait run beside tests that compute.
+
+    If the tests do not divide evenly, the last shares have one test more. With `--dist worksteal`, pytest-xdist cuts a
+    list into pieces of the same sizes.
     """
     long = [test for test in tests if is_long(test)]
     short = (test for test in tests if not is_long(test))
-    ordered: list[T] = []
+    shares: list[list[T]] = []
+    tests_left = len(tests)
     for workers_left in range(workers, 0, -1):
-        piece_size = (len(tests) - len(ordered)) // workers_left
-        long_of_piece = long[workers_left - 1 :: workers]  # deal out the long tests like cards
-        ordered += long_of_piece
-        ordered += islice(short, piece_size - len(long_of_piece))
-    return ordered
+        share = long[workers_left - 1 :: workers]  # deal out the long tests like cards
+        share += islice(short, tests_left // workers_left - len(share))
+        shares.append(share)
+        tests_left -= len(share)
+    return shares

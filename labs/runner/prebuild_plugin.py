@@ -1,8 +1,6 @@
 """A pytest plugin of `lab test` that builds the submission before any test or worker starts."""
 
-import pickle
 from collections.abc import Sequence
-from typing import Any
 
 import pytest
 from rich.text import Text
@@ -25,7 +23,7 @@ class PrebuildPlugin:
 
     @pytest.hookimpl(trylast=True)
     def pytest_configure(self, config: pytest.Config) -> None:
-        """Build each lab. This runs after the sandbox is prepared, and before pytest-xdist reads its options."""
+        """Build each lab. This runs after the sandbox is prepared. Workers inherit the results."""
         runner = config.stash[RUNNER_KEY]
         lab_of_package = {suite.package: suite.lab for suite in self._suites}
         for package, lab in lab_of_package.items():
@@ -42,13 +40,6 @@ class PrebuildPlugin:
                 self._say(f"No test of {lab} can run, because {first_line}", "bold red")
                 self._say(rest)
                 self._reporter.unbuilt |= {suite.name for suite in self._suites if suite.package == package}
-        if len(self._reporter.unbuilt) == len(self._suites):
-            config.option.dist = "no"  # no test can run, so start no workers
-
-    @pytest.hookimpl(optionalhook=True)
-    def pytest_configure_node(self, node: Any) -> None:
-        """Send the built programs to a worker of pytest-xdist, so that it need not build them again."""
-        node.workerinput["lab_programs"] = pickle.dumps(node.config.stash[RUNNER_KEY].programs.known)
 
     def _say(self, text: str, style: str = "") -> None:
         if text:

@@ -12,14 +12,12 @@ PYTEST_DONT_REWRITE
 
 import gc
 import os
-import pickle
 import signal
 import sys
 import threading
 import time
-from collections.abc import Generator
+from collections.abc import Generator, Sequence
 from contextlib import closing, suppress
-from functools import partial
 from itertools import chain
 from pathlib import Path
 from types import FrameType, ModuleType, TracebackType
@@ -34,13 +32,13 @@ from labs.cluster.sweep_episode_loop import FEW_EPISODES_WARNING
 from labs.course.file_imports import load_tests
 from labs.processes import available_resources, leftovers, process_control
 from labs.processes.shutdown_signals import hide_errors_of_abandoned_generators
-from labs.runner import captured_output, hang_warning
+from labs.runner import captured_output
 from labs.runner.course_overrides import load_course
 from labs.runner.discovery import tests_of
 from labs.runner.graded_item import GradedItem, WorldReport
 from labs.runner.one_test import Runner
 from labs.runner.options import TestOptions
-from labs.runner.order import long_first
+from labs.runner.order import long_first_shares
 from labs.runner.parametrization import RunVariant, blank_attempt, variants
 from labs.runner.pytest_options import add_options, read_options
 from labs.runner.pytest_selection import SelectionHooks, graded_item, is_graded
@@ -58,6 +56,8 @@ RUN_KEY: Final = pytest.StashKey[Run]()
 RUNNER_KEY: Final = pytest.StashKey[Runner]()
 SANDBOX_KEY: Final["pytest.StashKey[Sandbox | None]"] = pytest.StashKey()
 ATTEMPT_KEY: Final = pytest.StashKey[Attempt]()
+WORKERS_KEY: Final = pytest.StashKey[int]()
+"""The number of processes that share the tests, if there are several."""
 
 
 # --- options ---------------------------------------------------------------------------------------------------------
@@ -77,6 +77,7 @@ def pytest_configure(config: pytest.Config) -> None:
         worker_input: dict[str, Any] | None = getattr(config, "workerinput", None)
         if worker_input:
             run = Run(worker_input["lab_run"], Path(worker_input["lab_folder"]), worker_input["lab_prunable"])
+            config.stash[WORKERS_KEY] = worker_input["workercount"]
             process_control.die_with_parent(os.getppid())  # when this worker dies, its fork servers stop their servers
         else:
             run = Run.begin(None if options.out is None else str(options.out))
@@ -89,11 +90,6 @@ def pytest_configure(config: pytest.Config) -> None:
     config.stash[SANDBOX_KEY] = confined.sandbox if confined else None
     config.stash[OPTIONS_KEY] = options
     config.stash[RUNNER_KEY] = Runner(run.id, options, config.getoption("sim_workers"), RunLock(run.folder), confined)
-    # `--noconftest` means that `lab test` has started pytest. Plain pytest would show the early notice only at the end.
-    if config.getoption("noconftest"):
-        config.stash[RUNNER_KEY].explain_early = partial(hang_warning.send, config)
-    if worker_input and "lab_programs" in worker_input:  # see `prebuild_plugin`
-        config.stash[RUNNER_KEY].programs.known = pickle.loads(worker_input["lab_programs"])
     if confined and not config.getoption("collectonly"):
         config.pluginmanager.register(_AbortOnMemoryError())
     if terminal := config.getoption("prompt_on"):
@@ -109,8 +105,8 @@ def _confined_launcher(
 ) -> "ConfinedLauncher":
     """Return the launcher for a run in the sandbox.
 
-    The process that begins the run prepares and enters the sandbox. Its worker processes are already inside the sandbox
-    when they start. Each worker has its own network, so that servers of different tests cannot talk to each other.
+    The process that begins the run prepares and enters the sandbox. The workers of pytest-xdist are already inside the
+    sandbox when they start. Each has its own network, so that servers of different tests cannot talk to each other.
 
     Raises `BadUsage` if this machine cannot stop servers from changing their own results.
     """
@@ -197,16 +193,19 @@ def pytest_collect_directory(path: Path, parent: pytest.Collector) -> pytest.Dir
 
 @pytest.hookimpl(specname="pytest_collection_modifyitems", trylast=True)
 def pytest_start_long_tests_first(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Let each worker begin with essential tests and then long ones, unless the user waits for the first failure.
+    """Order the tests for the workers of pytest-xdist, unless the user waits for the first failure."""
+    if hasattr(config, "workerinput") and not config.getoption("maxfail"):
+        items[:] = chain.from_iterable(shares_of(items, config.stash[WORKERS_KEY]))
+
+
+def shares_of(items: Sequence[pytest.Item], workers: int) -> list[list[pytest.Item]]:
+    """Divide the tests among the workers. Each share begins with essential tests, and then long ones.
 
     Essential tests come first because grading has a time limit. If that limit is reached before an essential test has
     run, its suite gives at most half of its points.
     """
-    if hasattr(config, "workerinput") and not config.getoption("maxfail"):
-        items.sort(key=lambda item: not _is_marked(item, "essential"))
-        items[:] = long_first(
-            items, lambda item: _is_marked(item, "essential", "long"), config.workerinput["workercount"]
-        )
+    essential_first = sorted(items, key=lambda item: not _is_marked(item, "essential"))
+    return long_first_shares(essential_first, lambda item: _is_marked(item, "essential", "long"), workers)
 
 
 def _is_marked(item: pytest.Item, *marks: str) -> bool:
@@ -218,7 +217,7 @@ def _is_marked(item: pytest.Item, *marks: str) -> bool:
 def pytest_collection_finish(session: pytest.Session) -> None:
     """Divide the time for further seeds among the tests, and make garbage collection cheaper."""
     tests = {item.nodeid.partition("[")[0] for item in session.items if is_graded(item) and not _is_skipped(item)}
-    workers = getattr(session.config, "workerinput", {}).get("workercount", 1)
+    workers = session.config.stash.get(WORKERS_KEY, 1)
     tests_per_core = len(tests) / min(workers, available_resources.cores())
     session.config.stash[RUNNER_KEY].simulation.more_seconds /= max(1, tests_per_core)
     gc.freeze()  # pytest often runs the garbage collector, which can now skip all objects that exist so far

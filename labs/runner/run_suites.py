@@ -16,6 +16,7 @@ from labs.course.manifest import Suite
 from labs.course.submission import CONFIG_FILE as LAB_TOML
 from labs.course.submission import check_given_files, check_runnable, commands, module_path, packages, unused_changes
 from labs.processes import available_resources
+from labs.processes.spare_capacity import PACE_VARIABLE, SpareCapacity
 from labs.runner.course_overrides import load_course
 from labs.runner.discovery import warn_once
 from labs.runner.disk_plugin import FullDiskPlugin, check_space, prune_after
@@ -64,10 +65,13 @@ def run(options: TestOptions, simplify: Simplifier | None = None) -> int:
         simplify = None
     lab = " ".join(dict.fromkeys(suite.lab for suite in suites))
     heading = f"{lab}, both worlds" if options.world == "both" else f"{lab}, {options.world} world"
-    if workers.parallel > 1:
+    spare = _spare_capacity(options) if 0 < workers.tests < runs else None
+    if spare:
+        heading += f", {workers.parallel} or more workers"
+    elif workers.parallel > 1:
         heading += f", {workers.parallel} workers"
     if options.sandbox:
-        # The current folder may contain submissions, so pytest's workers must not import modules from it.
+        # The current folder may contain submissions, so the processes that we start must not import modules from it.
         os.environ["PYTHONSAFEPATH"] = "1"
     # Pytest captures standard output while a test runs. A copy of the file descriptor still reaches the user.
     with os.fdopen(os.dup(sys.stdout.fileno()), "w", encoding="utf-8") as terminal:
@@ -79,7 +83,11 @@ def run(options: TestOptions, simplify: Simplifier | None = None) -> int:
         if prompt:
             reporter.animated = False
         os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"  # an installed plugin could skip, repeat or stop tests
-        plugins = [reporter, PrebuildPlugin(suites, reporter), FullDiskPlugin(options, reporter)]
+        plugins: list[object] = [reporter, PrebuildPlugin(suites, reporter), FullDiskPlugin(options, reporter)]
+        if workers.tests:
+            from labs.runner.dispatcher import Dispatcher  # the simulation need not import it
+
+            plugins.append(Dispatcher(workers.tests, spare, reporter))
         code = pytest.main([*_arguments(options, items, workers), *prompt], plugins=plugins)
         if options.coverage:
             reporter.console.out(_coverage(options, suites, reporter.folder), highlight=False)
@@ -247,9 +255,9 @@ class _WorkerCounts(NamedTuple):
     """How many processes share the work."""
 
     tests: int
-    """The number of pytest processes, which each run one test at a time. If 0, this process runs all tests."""
+    """The usual number of workers, which each run one test at a time. If 0, this process runs all tests."""
     seeds: int
-    """Each pytest process has this many child processes, which share the seeds of a simulated test."""
+    """Each of them has this many child processes, which share the seeds of a simulated test."""
 
     @property
     def parallel(self) -> int:
@@ -276,6 +284,13 @@ def _workers(options: TestOptions, tests: int) -> _WorkerCounts:
     return _WorkerCounts(tests=workers, seeds=max(1, cores_per_worker))
 
 
+def _spare_capacity(options: TestOptions) -> SpareCapacity | None:
+    """Return what admits extra tests, or None if the user has chosen their number, or waits for the first failure."""
+    if pace_file := os.environ.pop(PACE_VARIABLE, None):  # `lab grade` has chosen -n, as the least number
+        return SpareCapacity(int(pace_file))
+    return SpareCapacity() if options.workers is None and not options.first else None
+
+
 def _arguments(options: TestOptions, items: list[GradedItem], workers: _WorkerCounts) -> list[str]:
     """Return the command line for pytest. Settings files are ignored, so that the tests run the same everywhere."""
     arguments = ["-c", os.devnull, "--noconftest", "--rootdir", str(root()), "--import-mode=importlib"]
@@ -285,12 +300,7 @@ def _arguments(options: TestOptions, items: list[GradedItem], workers: _WorkerCo
     arguments += ["-p", "no:logging"]  # it would keep each logged error in memory, with the messages that caused it
     arguments += ["--sim-workers", str(workers.seeds)]
     if workers.tests:
-        arguments += ["-p", "xdist.plugin"]
-        # Each worker begins in another part of the list. So tests that mostly wait run beside tests that compute a lot.
-        if not options.first:
-            arguments += ["--dist", "worksteal"]
-        if options.sandbox:  # servers can crash a worker, and that must not end the run
-            arguments += ["--max-worker-restart", "1000"]
+        arguments += ["--capture", "sys"]  # by default, all workers would capture their output in the same file
     if options.junit is not None:
         arguments += ["--junit-xml", str(options.junit)]
     if options.record is not None:
@@ -303,7 +313,7 @@ def _arguments(options: TestOptions, items: list[GradedItem], workers: _WorkerCo
         targets=tuple(item.target for item in items),
         keyword=None,
         table=False,
-        workers=workers.tests or None,
+        workers=None,
         json=None,
         junit=None,
         record=None,

@@ -91,3 +91,13 @@ class RunLock:
             lock(room, fcntl.LOCK_EX if alone else fcntl.LOCK_SH)
             lock(turnstile, fcntl.LOCK_UN)
             yield
+
+    def is_exclusive(self) -> bool:
+        """Whether a test runs alone, or waits to do so."""
+        try:
+            for name in (".gate", ".room"):
+                with (self._folder / name).open("a+b") as file:
+                    fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        except OSError:
+            return True
+        return False

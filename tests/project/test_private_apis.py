@@ -9,19 +9,16 @@ import asyncio
 import gc
 import os
 import random
-import signal
 import sys
 import warnings
 from collections import namedtuple
 from contextlib import closing
-from types import ModuleType, SimpleNamespace
+from types import ModuleType
 
-import execnet
 import openpyxl
 import pytest
 
 from common.snapshot import failed_tasks
-from labs.runner import display
 from labs.simulation import deterministic_asyncio
 
 
@@ -120,23 +117,3 @@ def test_pytest_getobj_supplies_the_module_of_a_file(request):
             return module
 
     assert File.from_parent(request.session, path=request.path).obj is module
-
-
-@pytest.mark.parametrize(
-    ("code", "is_killed"), [(f"os.kill(os.getpid(), {signal.SIGKILL})", True), ("os._exit(1)", False)]
-)
-@pytest.mark.slow
-def test_execnet_io_has_the_exit_status_of_a_worker(code, is_killed):
-    group = execnet.Group()
-    try:
-        gateway = group.makegateway("popen")
-        gateway.remote_exec(f"import os; {code}")
-        gateway.join()
-        assert display._was_killed(SimpleNamespace(node=SimpleNamespace(gateway=gateway))) == is_killed
-    finally:
-        group.terminate()
-
-
-def test_a_missing_execnet_io_is_not_suppressed():
-    with pytest.raises(AttributeError, match="_io"):
-        display._was_killed(SimpleNamespace(node=SimpleNamespace(gateway=object())))

@@ -5,7 +5,7 @@ from itertools import product
 from labs.course import read_course
 from labs.mistakes.prioritize_tests import best_first
 from labs.runner import order
-from labs.runner.order import long_first
+from labs.runner.order import long_first_shares
 from labs.runner.selection import select
 
 
@@ -26,11 +26,12 @@ def test_a_search_follows_the_saved_order_or_else_runs_slow_tests_last(monkeypat
 
 
 def test_each_worker_begins_with_its_share_of_the_long_tests():
-    assert "".join(long_first("abcdeXYfZ", str.isupper, 3)) == "Zab" + "Ycd" + "Xef"
-    assert "".join(long_first("abXYZ", str.isupper, 2)) == "Ya" + "XZb"
+    assert long_first_shares("abcdeXYfZ", str.isupper, 3) == [[*"Zab"], [*"Ycd"], [*"Xef"]]
+    assert long_first_shares("abXYZ", str.isupper, 2) == [[*"Ya"], [*"XZb"]]
 
 
 def test_no_test_is_lost():
     for short, long, workers in product(range(9), range(9), range(1, 10)):
         tests = list(range(-long, short))
-        assert sorted(long_first(tests, lambda test: test < 0, workers)) == tests
+        shares = long_first_shares(tests, lambda test: test < 0, workers)
+        assert sorted(test for share in shares for test in share) == tests

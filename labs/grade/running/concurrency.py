@@ -9,7 +9,7 @@ from labs.processes import available_resources
 from labs.processes.available_resources import TESTS_PER_CORE, max_parallel_tests
 
 SUBMISSIONS_PER_CORE: Final = 6
-"""Grade up to this many submissions at the same time on each core. Each runs one test at a time."""
+"""Grade up to this many submissions at the same time on each core."""
 CPU_SECONDS_PER_TEST: Final = 2.0
 """The CPU time of an average test of labs 1 to 3 in the sandbox, from `lab bench capacity`."""
 TIME_SAFETY_FACTOR: Final = 2.5
@@ -29,7 +29,7 @@ class Parallelism(NamedTuple):
     at_once: int
     """The number of submissions."""
     workers: int
-    """The number of tests of each submission."""
+    """The number of tests of each submission. Unless the user chose it, more run while the machine has room."""
 
 
 def choose_parallelism(
@@ -68,7 +68,8 @@ def describe_bottleneck(seconds: float, parallelism: Parallelism, busy: float | 
             f"The slowest submission: {slowest.id} took {slowest.seconds:.0f} s of {seconds:.0f} s, and was still "
             f"running when most others were finished."
         )
-    tests = parallelism.at_once * parallelism.workers
-    how_many = "One test ran at a time" if tests == 1 else f"{tests} tests ran at the same time"
+    test_seconds = sum(test.seconds for grade in done for test in grade.tests)
+    tests = round(test_seconds / seconds) if seconds else 1
+    how_many = "One test ran at a time" if tests <= 1 else f"On average, {tests} tests ran at the same time"
     load = "" if busy is None else f", and the CPUs were busy {busy:.0%} of the time"
     return f"Waiting: tests spend most of their time waiting. {how_many}{load}."
