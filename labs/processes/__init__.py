@@ -12,7 +12,9 @@
 * `stack_snapshots`, `resource_usage`: Find out what a server is doing, and how much memory and CPU time it uses.
 * `load_monitor`: Decides whether the machine was so busy that a failed test does not count.
 * `load_throttle`: Delays the start of a test while too many tasks wait for a processor.
-* `available_resources`: The processors and the memory that the harness may use. In a container, the machine has more.
+* `spare_capacity`: Admits more tests than usual while cores are idle.
+* `available_resources`: The processors, memory and processes that the harness may use. In a container, `control_groups`
+  set these limits.
 * `tcp_table`: Reads the kernel's table of TCP sockets.
 * `shutdown_signals`: Lets a test clean up after Ctrl-C or SIGTERM.
 * `leftovers`: Counts and removes the processes and socket files that a run has left behind.

@@ -6,6 +6,7 @@
   in a command.
 * `keyword_expression`: The parser for the expressions of `-k`.
 * `run_suites`: Starts pytest on the selected tests, and writes the results.
+* `dispatcher`: Runs tests side by side, each in a `forked_worker`.
 * `built_programs`: The built servers of a submission. `prebuild_plugin` builds them before the first test.
 * `disk_plugin`: Stops a run if the disk is full, and prunes `runs` afterwards.
 * `parametrization`: The runs of a test in each world. `order` decides which tests run first.
@@ -21,7 +22,6 @@
 * `open_failures`: The record of each test's last result, and of the failures that are not fixed yet.
 * `code_versions`: Tells that record whether the code has changed.
 * `lower_services`: After a failure, checks the services that the failing one uses.
-* `hang_warning`: Explains an essential test that has hung, so that the user need not wait for its second run.
 * `captured_output`: What the servers wrote, for `lab test -s`.
 * `watch_mode`: `lab test --watch` runs the tests again after each change. `watch_files` finds the changes, `watch_plan`
   chooses the runs, `watch_terminal` reads the keys, and `watch_children` starts the runs, the pager and the debugger.
@@ -34,7 +34,8 @@ How it works, and why:
   After a failure, a test gets no more seeds.
 * A sweep runs once to learn its episodes, and then once for each episode (`labs/cluster/sweep_episode_loop.py`). Only
   the files of its last run are kept.
-* Tests with real processes mostly wait, so several of them run at the same time on each core.
+* Tests with real processes mostly wait, so several of them run at the same time on each core. While cores are idle,
+  more are started.
 * If a test fails on a busy machine, it is repeated while no other test runs. Some failures count at once, because a
   busy machine cannot cause them: a history that is not linearizable, or a server that stopped by itself.
 * Recording all messages needs a proxy (a "tap") on every link, which costs CPU time. So tests first run without

@@ -84,7 +84,7 @@ class Dispatcher:
         return self._spare.admits_test() and not RunLock(self._session.config.stash[RUN_KEY].folder).is_exclusive()
 
     def _start_worker(self) -> ForkedWorker:
-        worker = ForkedWorker(self._session, self._reporter, self._share_of)
+        worker = ForkedWorker(self._session, self._share_of)
         number = len(self._share_of)
         self._share_of[worker] = self._shares[number] if number < len(self._shares) else deque()
         return worker

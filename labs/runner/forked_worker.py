@@ -56,8 +56,8 @@ Message = PhaseReport | Hang | Finished | Ended
 class ForkedWorker:
     """The main process's handle for a worker."""
 
-    def __init__(self, session: pytest.Session, reporter: object, others: Iterable["ForkedWorker"]) -> None:
-        """Start a worker, in which the plugin `reporter` is turned off. Raises `OSError`.
+    def __init__(self, session: pytest.Session, others: Iterable["ForkedWorker"]) -> None:
+        """Start a worker. Raises `OSError`.
 
         This process must have only one thread. A lock that another thread holds would stay locked in the worker.
         """
@@ -69,7 +69,7 @@ class ForkedWorker:
             if pid == 0:
                 for worker in (self, *others):
                     worker.connection.close()  # or else the workers would not notice when the main process closes them
-                _Child(session, workers_end).main(parent, reporter)
+                _Child(session, workers_end).main(parent)
             self._process = psutil.Process(pid)
         finally:
             workers_end.close()
@@ -115,11 +115,11 @@ class _Child:
         self._config = session.config
         self._connection = connection
 
-    def main(self, parent: int, reporter: object) -> NoReturn:
+    def main(self, parent: int) -> NoReturn:
         """Run tests until the connection is closed. Never return, because the callers belong to the main process."""
         try:
             try:
-                self._set_up(parent, reporter)
+                self._set_up(parent)
                 self._run_tests()
             finally:
                 for number in STOP_SIGNALS:  # Ctrl-C is followed by the main process's SIGTERM
@@ -132,11 +132,12 @@ class _Child:
         finally:
             os._exit(1)
 
-    def _set_up(self, parent: int, reporter: object) -> None:
+    def _set_up(self, parent: int) -> None:
         process_control.die_with_parent(parent)  # when this worker dies, its fork servers stop their servers
         redirect_to_devnull(0, 1, 2)
         sys.stdout, sys.stderr = sys.__stdout__, sys.__stderr__  # the reporter's display may have replaced them
-        self._config.pluginmanager.unregister(reporter)
+        for plugin in self._config.invocation_params.plugins or ():  # these are for the main process
+            self._config.pluginmanager.unregister(plugin)
         self._config.pluginmanager.register(self)
         runner = self._config.stash[RUNNER_KEY]
         runner.explain_early = lambda test, explanation: self._connection.send(Hang(test, explanation))

@@ -96,8 +96,8 @@ class RunLock:
         """Whether a test runs alone, or waits to do so."""
         try:
             for name in (".gate", ".room"):
-                with (self._folder / name).open("a+b") as file:
-                    fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
-        except OSError:
+                with lock_file(self._folder / name) as file:
+                    lock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        except BlockingIOError:
             return True
         return False

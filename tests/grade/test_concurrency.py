@@ -1,6 +1,7 @@
 """Test `concurrency.py`: how many submissions and tests run at the same time, and what limited the speed."""
 
 import re
+from types import SimpleNamespace
 
 import pytest
 
@@ -31,6 +32,12 @@ def test_only_as_many_submissions_share_the_cores_as_can_keep_their_time_limit(m
     assert GradingResources(**options).parallelism(100, tests) == expected
 
 
+@pytest.mark.parametrize(("workers", "expected"), [(None, 1), (3, 3)])
+def test_the_cores_of_this_machine_do_not_choose_the_workers_on_a_cluster(monkeypatch, workers, expected):
+    monkeypatch.setattr(available_resources, "cores", lambda: 64)
+    assert GradingResources(cluster="tcp://main:8786", workers=workers).parallelism(2, 100).workers == expected
+
+
 def test_submissions_run_in_parallel_before_tests_do(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(available_resources, "cores", lambda: 4)
     monkeypatch.setattr(available_resources, "memory", lambda: 2**40)
@@ -47,9 +54,18 @@ def test_submissions_run_in_parallel_before_tests_do(monkeypatch: pytest.MonkeyP
 
 
 def grade(name: str, seconds: float) -> Grade:
-    """Return the grade of a submission whose grading took this long."""
+    """Return the grade of a submission whose grading took this long. Three of its tests ran at the same time."""
+    tests = [SimpleNamespace(seconds=seconds)] * 3
     return Grade(
-        id=name, name=name, folder=name, source="", outcome="graded", points=0, max_points=0, seconds=seconds, tests=[]
+        id=name,
+        name=name,
+        folder=name,
+        source="",
+        outcome="graded",
+        points=0,
+        max_points=0,
+        seconds=seconds,
+        tests=tests,
     )
 
 
@@ -59,8 +75,8 @@ def grade(name: str, seconds: float) -> Grade:
         (0.95, [100.0, 100.0], "The CPUs were busy 95% of the time."),
         (0.5, [100.0, 20.0], "The slowest submission: s0 took 100 s of 100 s"),
         (None, [100.0, 20.0], "The finished submissions used 60% of the workers' time."),
-        (0.5, [100.0, 90.0], "Waiting: .* 2 tests ran at the same time, and the CPUs were busy 50% of the time."),
-        (None, [100.0, 90.0], "Waiting: .* 2 tests ran at the same time.$"),
+        (0.5, [100.0, 90.0], "Waiting: .* 6 tests ran at the same time, and the CPUs were busy 50% of the time."),
+        (None, [100.0, 90.0], "Waiting: .* 6 tests ran at the same time.$"),
     ],
 )
 def test_the_bottleneck_is_explained(busy: float | None, seconds: list[float], expected: str) -> None:

@@ -39,11 +39,13 @@ def test_tests_run_in_parallel_unless_one_must_run_alone(tmp_path: Path) -> None
 
     with turns.hold(), turns.hold():
         order.append("both")
+        assert not turns.is_exclusive()
         one = Thread(target=take, args=("alone", True))
         one.start()
         wait_for_lock(tmp_path / ".gate")
         one.join(A_WHILE)
         assert order == ["both"], "it did not wait for the others, although it must run alone"
+        assert turns.is_exclusive()
         late = Thread(target=take, args=("late", False))
         late.start()
         late.join(A_WHILE)
@@ -61,6 +63,7 @@ def test_no_other_test_runs_beside_one_that_runs_alone(tmp_path: Path) -> None:
             order.append("other")
 
     with turns.hold(alone=True):
+        assert turns.is_exclusive()
         other = Thread(target=take)
         other.start()
         other.join(A_WHILE)

@@ -337,7 +337,7 @@ class GradingStats(msgspec.Struct):
     at_once: int
     """The number of submissions that were graded at the same time."""
     workers: int
-    """The number of tests of each submission that ran at the same time."""
+    """The usual number of tests of each submission that ran at the same time. More may have run on idle cores."""
     where: str
     """Where the tests ran: "this machine", or the address of the cluster."""
     busy: float | None
