@@ -10,9 +10,10 @@ import pytest
 
 from labs.benchmark import MEASUREMENTS
 from labs.benchmark.bench_command import run
-from labs.benchmark.capacity import SMALL_TEST, GradingCost
+from labs.benchmark.capacity import SMALL_TEST, GradingCost, class_minutes, write_submission
 from labs.benchmark.html_charts import page, spread_positions
 from labs.benchmark.metrics import Metric
+from labs.course import read_course
 from labs.support.exit_status import BadUsage
 from tests.commands import lab
 
@@ -54,8 +55,26 @@ def test_lab_bench_checks_its_options() -> None:
 
 
 def test_a_class_is_limited_by_the_cpus_or_by_waiting():
-    assert GradingCost(70, cpu_seconds=120, test_seconds=360, lost_points=0).class_minutes(2) == 100
-    assert GradingCost(70, cpu_seconds=12, test_seconds=360, lost_points=0).class_minutes(10) == 10
+    computing = GradingCost(70, cpu_seconds=120, test_seconds=360, lost_points={})
+    waiting = GradingCost(70, cpu_seconds=12, test_seconds=16 * 600, lost_points={})
+    assert class_minutes(finished=computing, small_class=waiting, cores=2) == (60 * 2 + 10 * 10) / 2
+
+
+@pytest.mark.parametrize(
+    ("kind", "status", "text"),
+    [
+        ("finished", 0, "passed in"),
+        ("half-finished", 1, " passed, "),
+        ("hanging", 1, "waited"),
+        ("crashing", 1, "KeyError"),
+    ],
+)
+@pytest.mark.slow
+def test_the_class_has_unfinished_work(tmp_path, kind, status, text):
+    course = read_course("")
+    write_submission(course, course.known["lab1"], kind, tmp_path / "work")
+    words = ["--submission", tmp_path / "work", "--world", "sim", "--seed", 1, "--out", tmp_path / "run"]
+    assert text in lab("test", "lab1::stage6", *words, status=status).stdout
 
 
 def test_a_target_shows_whether_it_is_reached() -> None:
