@@ -5,8 +5,11 @@ There are two measures:
 * Seeds per second. Each seed is one run of a basic graded test of Paxos with three peers.
 * Calls per second. Ten clerks append to a primary/backup service as fast as they can. Each request with its reply is
   one call.
+
+As in `lab test`, the runs compute no digests, and the garbage collector skips the harness's own modules.
 """
 
+import gc
 import importlib
 import time
 from typing import Any, Final
@@ -58,6 +61,7 @@ def measure(options: BenchmarkOptions) -> list[Metric]:
     with determinism_guard.installed():
         tests = _graded_tests()
         _run_busy()  # The first run imports the lab's code, so it is not measured.
+        gc.freeze()
         for number in range(options.rounds):
             for name in BASIC_TESTS:
                 options.say(f"round {number + 1} of {options.rounds}: {name}")
@@ -91,11 +95,11 @@ def _graded_tests() -> dict[str, Any]:
 
 def _run_all(test: Any, seeds: int) -> None:
     for seed in range(seeds):
-        _passed(run(test, SimJob("lab2_kvpaxos"), seed))
+        _passed(run(test, SimJob("lab2_kvpaxos", digests=False), seed))
 
 
 def _run_busy() -> Outcome:
-    return _passed(run(busy, SimJob("lab1_pbservice"), 0))
+    return _passed(run(busy, SimJob("lab1_pbservice", digests=False), 0))
 
 
 def _seconds_since(began: float) -> float:
