@@ -28,6 +28,7 @@ from labs.course.submission import SubmissionCommand
 from labs.go import go_submission, installation, stdlib_overlay
 from labs.go.go_build import BUILD_ENVIRONMENT, BUILD_TAGS, OVERLAY_FOLDER, SERVER_COMMAND
 from labs.go.simulated_program import GoProgram, environment
+from labs.support import awake_clock
 
 HELPER_TIMEOUT: Final = 60.0
 """The time limit in seconds for one run of the helper. Its check usually needs a hundredth of a second."""
@@ -156,4 +157,4 @@ def _with_hooks(helper: Path, files: dict[Path, bytes]) -> dict[Path, bytes]:
 
 def _run(helper: Path, arguments: Iterable[str], seed: int) -> bytes:
     words = [str(helper), *arguments]
-    return subprocess.run(words, env=environment(seed), capture_output=True, timeout=HELPER_TIMEOUT, check=True).stdout
+    return awake_clock.check_output(words, HELPER_TIMEOUT, env=environment(seed))

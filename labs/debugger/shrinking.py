@@ -11,7 +11,6 @@ later faults hit other messages.
 
 import math
 import shlex
-import time
 from pathlib import Path
 from typing import Final
 
@@ -26,6 +25,7 @@ from labs.runner.selection import select_one
 from labs.simulation.choices import Choice
 from labs.simulation.one_run import Outcome
 from labs.simulation.worker_pool import SimWorker
+from labs.support import awake_clock
 from labs.support.exit_status import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage
 from labs.support.paths import command, display_path, runs_folder
 from labs.support.text import pluralize
@@ -76,7 +76,7 @@ def shrink(
                 f"{item.name} with seed {seed} has {first.status}, so there is no failure to shrink."
                 f" Run the tests to find a seed that fails{details}"
             )
-        began = time.monotonic()
+        began = awake_clock.now()
         budget = Budget(max_runs=runs, deadline=began + seconds)
         if item.is_generated and schedule is None:
             job = shrink_program(worker, replace(job, episode=first.episode), first.finding, budget, status.update)
@@ -92,7 +92,7 @@ def shrink(
             return EXIT_FAILED
 
         def show_progress(simpler: Outcome) -> None:
-            elapsed = time.monotonic() - began
+            elapsed = awake_clock.now() - began
             status.update(f"run {budget.runs}, {elapsed:.0f} s: {describe_counts(simpler.choices)} left")
 
         shrinker = Shrinker(worker, by_method, first.finding.is_same, budget, on_simpler=show_progress)
@@ -118,7 +118,7 @@ def shrink(
     why_stopped = ""
     if not is_minimal:
         why_stopped = " (interrupted)" if budget.interrupted else " (the limit)"
-    console.print(f"took    {pluralize(budget.runs, 'run')}, {time.monotonic() - began:.0f} s{why_stopped}")
+    console.print(f"took    {pluralize(budget.runs, 'run')}, {awake_clock.now() - began:.0f} s{why_stopped}")
     console.print(listing(best.choices) or "The test fails without any random delay or fault.")
     console.print(f"\n{message}\n")
     submission_option = f" --submission {shlex.quote(display_path(submission))}" if submission else ""

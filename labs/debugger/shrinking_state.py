@@ -6,7 +6,6 @@ one that still fails. The passes are in `program_shrinking`, `fault_search` and 
 
 import hashlib
 import math
-import time
 import zlib
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
@@ -19,6 +18,7 @@ from labs.simulation.choices import Choice
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome
 from labs.simulation.worker_pool import SimWorker
+from labs.support import awake_clock
 from labs.traces.findings import Finding
 
 
@@ -32,7 +32,7 @@ class Budget:
 
     max_runs: float = math.inf
     deadline: float = math.inf
-    """A time of `time.monotonic`."""
+    """A time of `awake_clock`."""
     max_work: float = math.inf
     """The limit of the current pass. Unlike a deadline, it gives the same result on any machine."""
     runs: int = 0
@@ -50,7 +50,7 @@ class Budget:
 
     def begin_run(self) -> None:
         """Count a run, or end the current pass."""
-        is_spent = self.runs >= self.max_runs or self.work >= self.max_work or time.monotonic() >= self.deadline
+        is_spent = self.runs >= self.max_runs or self.work >= self.max_work or awake_clock.now() >= self.deadline
         if is_spent or self.interrupted:
             raise _BudgetSpent
         self.runs += 1

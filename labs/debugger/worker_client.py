@@ -1,7 +1,6 @@
 """Run a test in a worker process, for `session.py`."""
 
 import selectors
-import time
 from collections.abc import Sequence
 from types import TracebackType
 from typing import TypeVar
@@ -14,6 +13,7 @@ from labs.debugger.worker_protocol import RecordedRun, RequestFailed, RunRequest
 from labs.simulation.choices import Choice
 from labs.simulation.job import SimJob
 from labs.simulation.worker_pool import WALL_CLOCK_TIMEOUT, ChildProcess
+from labs.support import awake_clock
 
 A = TypeVar("A", RecordedRun, RunSnapshot)
 
@@ -71,11 +71,10 @@ class DebugWorkerClient:
         return answer
 
     def _read_line(self) -> bytes:
-        deadline = time.monotonic() + WALL_CLOCK_TIMEOUT
         with selectors.DefaultSelector() as selector:
             selector.register(self._child, selectors.EVENT_READ)
-            while selector.select(max(0.0, deadline - time.monotonic())):
-                lines = self._child.read()
+            for timeout in awake_clock.timeouts(WALL_CLOCK_TIMEOUT):
+                lines = self._child.read() if selector.select(timeout) else []
                 if lines is None:
                     raise CommandRefused(self._child.describe_exit())
                 if lines:

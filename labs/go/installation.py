@@ -17,6 +17,7 @@ from functools import cache
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from labs.support import awake_clock
 from labs.support.clean_environment import for_servers
 from labs.support.text import printable, truncate_middle
 
@@ -98,12 +99,11 @@ def _answer(
 ) -> GoInstallation | str:
     """Run `go env`, and return its answer or an error message. It runs again if the `_times` of its files change."""
     try:
-        output = subprocess.check_output(
+        output = awake_clock.check_output(
             [program, "env", "-json", *_GO_ENV_VARIABLES],
             cwd=folder,
             env=dict(environment),
             stdin=subprocess.DEVNULL,
-            stderr=subprocess.PIPE,
             timeout=GO_ENV_TIMEOUT,
         )
         values = json.loads(output)

@@ -13,7 +13,6 @@ failure is called a possible *cause* only if both of these hold. Any other is ju
   store check that the master divides the shards evenly.
 """
 
-import time
 from collections.abc import Callable
 from contextlib import suppress
 from itertools import zip_longest
@@ -32,6 +31,7 @@ from labs.runner.options import TestOptions
 from labs.runner.order import in_learning_order
 from labs.runner.selection import select
 from labs.simulation.worker_pool import SimWorker
+from labs.support import awake_clock
 from labs.support.exit_status import BadUsage
 from labs.traces.findings import Finding
 
@@ -133,7 +133,7 @@ class LowerServices:
         except (BuildFailed, NotBuilt):
             return
         with SimWorker() as worker:
-            worker.deadline = time.monotonic() + MAX_SECONDS
+            worker.deadline = awake_clock.now() + MAX_SECONDS
             for test in tests:
                 if self._is_worth_running(test):
                     self._simulate(worker, test, go[test.suite.package])

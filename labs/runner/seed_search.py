@@ -6,7 +6,6 @@ was written for a bug explains it better.
 After a failure, the same test runs with the same seed once more, as an ordinary `lab test`, which explains the failure.
 """
 
-import time
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -29,6 +28,7 @@ from labs.runner.order import quick_first
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import NOT_REPEATABLE, Outcome
 from labs.simulation.worker_pool import MIN_SEEDS_FOR_REPEAT_CHECK, SimWorker
+from labs.support import awake_clock
 from labs.support.exit_status import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, interruptible
 from labs.support.text import pluralize
 
@@ -45,7 +45,7 @@ def search(options: TestOptions, seconds: float, simplify: Simplifier) -> int:
     seed_search = _SeedSearch(options)
     try:
         with interruptible(), console.status("") as progress:
-            seed_search.run(time.monotonic() + seconds, progress.update)
+            seed_search.run(awake_clock.now() + seconds, progress.update)
     except KeyboardInterrupt:
         console.print(f"interrupted: {seed_search.summary()}")
         return EXIT_INTERRUPTED
@@ -143,7 +143,7 @@ class _SeedSearch:
         """The test that failed, and its failed run."""
 
     def run(self, until: float, show_progress: Callable[[str], object]) -> None:
-        """Run tests on all cores until one fails, or until `time.monotonic` reaches `until`."""
+        """Run tests on all cores until one fails, or until `awake_clock` reaches `until`."""
         with SimWorker(self._options.sim_workers) as workers:
             for job, outcome in workers.run_jobs(self._jobs()):
                 test = f"{job.file}::{job.test}"
@@ -154,7 +154,7 @@ class _SeedSearch:
                     return
                 self._passed.append(test)
                 workers.deadline = until  # set only after a result, so that at least one run finishes
-                show_progress(f"{len(self._passed):,} runs passed, {max(0.0, until - time.monotonic()):.0f} s left")
+                show_progress(f"{len(self._passed):,} runs passed, {max(0.0, until - awake_clock.now()):.0f} s left")
 
     def _jobs(self) -> Iterator[SimJob]:
         graded = {test: item for test, item in self._items.items() if not item.is_generated}

@@ -17,6 +17,7 @@ from typing import Final
 import psutil
 
 from labs.simulation import determinism_guard
+from labs.support import awake_clock
 
 MAX_BUSY_CPU_SECONDS: Final = 5.0
 """A server may use this many seconds of CPU time without becoming idle. After that, it counts as hanging."""
@@ -183,7 +184,7 @@ class GoChild:
         """End a hanging process with SIGQUIT, and return the stacks of its goroutines, which Go then prints."""
         with suppress(ChildExited):
             self._process.send_signal(signal.SIGQUIT)
-            while self._poll.poll(1000 * STACK_DUMP_TIMEOUT):
+            while any(self._poll.poll(1000 * timeout) for timeout in awake_clock.timeouts(STACK_DUMP_TIMEOUT)):
                 self._read()
         # The signal may have come between a header and its body, so the frames cannot be trusted any more.
         _, _, text = bytes(self._unread).rpartition(b"SIGQUIT")

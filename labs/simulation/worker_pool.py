@@ -7,7 +7,6 @@ import signal
 import subprocess
 import sys
 import tempfile
-import time
 from collections import deque
 from collections.abc import Generator, Iterable, Iterator
 from contextlib import closing, suppress
@@ -20,13 +19,14 @@ from common.mistakes import BLOCKED
 from labs.course.tracebacks import filter_traceback
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome
+from labs.support import awake_clock
 from labs.support.clean_environment import for_servers
 from labs.support.paths import python_path
 
 MAX_CONSECUTIVE_CRASHES: Final = 3
 """If this many seeds in a row end the worker process, the other seeds are skipped: they would probably end it, too."""
 WALL_CLOCK_TIMEOUT: Final = 120.0
-"""The limit for the real time of one seed, in seconds."""
+"""The limit for the real time of one seed, in seconds of `awake_clock`."""
 MIN_SEEDS_FOR_REPEAT_CHECK: Final = 10
 """If a test runs with at least this many seeds, the first seed runs twice, to check that both runs are the same."""
 MAX_BATCH_SEEDS: Final = 16
@@ -69,7 +69,7 @@ class SimWorker:
         self._path: list[str] | None = None
         """The `SimJob.path` of the latest jobs."""
         self.deadline = math.inf
-        """At this time of `time.monotonic`, all runs are stopped, and they give no outcome."""
+        """At this time of `awake_clock`, all runs are stopped, and they give no outcome."""
 
     def __enter__(self) -> "SimWorker":
         return self
@@ -122,7 +122,7 @@ class SimWorker:
             with closing(self._work(path, deque(), jobs_with_path)) as results:
                 for job, outcome, _ in results:
                     yield job, outcome
-            if time.monotonic() >= self.deadline:
+            if awake_clock.now() >= self.deadline:
                 return
 
     def _work(self, path: list[str], waiting: deque[SimJob], more: Iterator[SimJob]) -> Generator[_Result, None, None]:
@@ -134,7 +134,7 @@ class SimWorker:
             self.stop()  # the processes may have imported modules with the same names from other folders
         self._path = path
         try:
-            while time.monotonic() < self.deadline:
+            while awake_clock.now() < self.deadline:
                 for process in self._processes:
                     if process.todo:
                         continue
@@ -150,22 +150,19 @@ class SimWorker:
             raise
 
     def _collect(self, waiting: deque[SimJob]) -> Iterator[_Result]:
-        """Wait for the next outcomes. If a process dies, the seeds that it has not begun go back to `waiting`."""
+        """Wait briefly for outcomes. If a process dies, the seeds that it has not begun go back to `waiting`."""
         busy = [process for process in self._processes if process.todo]
-        next_time_limit = min(process.since + self.real_limit for process in busy)
-        seconds_left = min(self.deadline, next_time_limit) - time.monotonic()
-        timeout = None if seconds_left == math.inf else max(0.0, seconds_left)
         with selectors.DefaultSelector() as selector:
             for process in busy:
                 selector.register(process, selectors.EVENT_READ)
-            ready = {key.fileobj for key, _ in selector.select(timeout)}
+            ready = {key.fileobj for key, _ in selector.select(awake_clock.POLL_INTERVAL)}
         for process in busy:
             lines = process.read() if process in ready else []
             has_ended = lines is None
             if lines:
                 for line in lines:
                     yield _Result(process.job, process.take_outcome(line), died=False)
-            elif has_ended or time.monotonic() - process.since > self.real_limit:
+            elif has_ended or awake_clock.now() - process.since > self.real_limit:
                 if other_seeds := process.todo[1:]:
                     waiting.appendleft(msgspec.structs.replace(process.job, seeds=other_seeds, first_twice=False))
                 exceeded_limit = None if has_ended else self.real_limit
@@ -284,14 +281,15 @@ class _WorkerProcess(ChildProcess):
         """The seeds that were sent to the process and have no outcome yet."""
         self.job: SimJob
         self.since = 0.0
-        """The real time when the process started to run the first seed of `todo`."""
+        """The time of `awake_clock` when the process started to run the first seed of `todo`."""
+        self._job_began = 0.0
 
     def begin(self, job: SimJob) -> None:
         """Send the process the job that it should run now."""
         self.send(job)  # first, because starting a process resets `todo`
         self.job = job
         self.todo = list(job.seeds)
-        self.since = time.monotonic()
+        self.since = self._job_began = awake_clock.now()
 
     def take_outcome(self, line: bytes) -> Outcome:
         """Decode a line that the process has written. It is the outcome of the first seed in `todo`."""
@@ -299,7 +297,9 @@ class _WorkerProcess(ChildProcess):
         self.todo.pop(0)
         if self.job.until_failure and outcome.is_wrong:
             self.todo.clear()
-        self.since = time.monotonic()
+        self.since = awake_clock.now()
+        # The worker's own clock goes on after Ctrl-Z. That would use up the time for this test's further seeds.
+        outcome.real_seconds = min(outcome.real_seconds, self.since - self._job_began)
         return outcome
 
     def give_up(self, limit: float | None) -> Outcome:
