@@ -153,9 +153,16 @@ def trace(
 
     filters["methods"] = tuple(method.lower() for method in filters["methods"])
     options = trace_command.TraceOptions(
-        place, TraceFilter(**filters), follow, causes, effects, shiviz, perfetto, course
+        place, TraceFilter(**filters), follow, causes, effects, shiviz, perfetto, course, record_deferred_traces
     )
     return trace_command.run(options)
+
+
+def record_deferred_traces(place: Path) -> None:
+    """Record the traces that `lab test` has deferred. Most runs have none, and need not import the simulation."""
+    from labs.debugger import deferred_traces
+
+    deferred_traces.record(place)
 
 
 @lab.command()

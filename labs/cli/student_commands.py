@@ -6,6 +6,7 @@ from typing import Any
 
 import click
 
+from labs.cli.debugging_commands import record_deferred_traces
 from labs.cli.root_command import lab
 from labs.cli.shared_options import language_option, open_option
 from labs.course import Course
@@ -99,7 +100,7 @@ def show(course: Course, run: str, opens: bool) -> int:
     """
     from labs.report import show_command
 
-    return show_command.show(run, opens, course)
+    return show_command.show(run, opens, course, record_deferred_traces)
 
 
 @lab.command()

@@ -21,7 +21,7 @@ from labs.scoring.results import (
     summarise,
 )
 from labs.support.exit_status import BadUsage
-from labs.traces import events
+from labs.traces import deferred, events
 from labs.traces.events import UnreadableTrace
 from labs.traces.legacy import failed_in_fixture
 
@@ -44,6 +44,8 @@ class ReportedTest:
     hang_report: str = ""
     """What each server was waiting for when the test ran out of time."""
     stage: int = 0
+    deferred: Path | None = None
+    """The folder of the failure, if its trace is still to be recorded."""
 
 
 @dataclass(slots=True)
@@ -114,6 +116,7 @@ def _of_failure(attempt: Attempt, folder: Path) -> ReportedTest:
     if failure_folder:
         trace = failure_folder / events.FILE
         reported.trace = trace if trace.is_file() else None
+        reported.deferred = failure_folder if deferred.is_deferred(failure_folder) else None
         reported.hang_report = _read_text(failure_folder / hang_report.FILE) or failure.hang_report
     return reported
 

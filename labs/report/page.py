@@ -61,8 +61,8 @@ _EXPORT: Final = re.compile(r"^export (?=(?:async )?(?:const|class|function) (\w
 class Section:
     """The part of the page for one run of one test.
 
-    It has one of three things: the packed trace (`data`), the reason why there is none (`problem`), or a `command` that
-    shows a trace for which the page has no room.
+    It has either the packed trace (`data`), or the reason why there is none (`problem`). A `command` shows a trace that
+    is deferred, or for which the page has no room.
     """
 
     number: int
@@ -130,7 +130,10 @@ def sections_of(reported_tests: Iterable[ReportedTest], course: Course | None) -
         section = Section(number, _name(reported), reported)
         size = reported.trace.stat().st_size if reported.trace else 0
         limit = MAX_TOTAL_TRACE_BYTES if reported.failure else MAX_PASSED_TRACE_BYTES
-        if reported.trace is None:
+        if reported.deferred:
+            section.problem = "There is no diagram yet. If your code has not changed since this run, you can make one:"
+            section.command = f"{command()} show {shlex.quote(display_path(reported.deferred))}"
+        elif reported.trace is None:
             section.problem = "There is no diagram, because this run left no trace."
         elif used_bytes + size > limit:
             section.command = f"{command()} show {shlex.quote(display_path(reported.trace))}"

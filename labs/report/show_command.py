@@ -2,6 +2,7 @@
 
 import os
 import webbrowser
+from collections.abc import Callable
 from pathlib import Path
 from tempfile import mkdtemp
 from typing import Final
@@ -15,15 +16,22 @@ from labs.scoring.results import ATTEMPTS_FILE, RESULT_FILE
 from labs.support.exit_status import EXIT_PASSED, BadUsage
 from labs.support.paths import display_path
 from labs.support.run_folders import find_run, locate
+from labs.traces import deferred, events
 
 REPORT_FILE: Final = "report.html"
 """The report's name in the folder of its run."""
 
 
-def show(run: str, opens: bool, course: Course | None = None) -> int:
-    """Make the report if needed, and open it if `opens` is true. Returns the exit status. Raises `BadUsage`."""
+def show(run: str, opens: bool, course: Course | None = None, record: Callable[[Path], None] | None = None) -> int:
+    """Make the report if needed, and open it if `opens` is true. Returns the exit status. Raises `BadUsage`.
+
+    `record` records the deferred traces in a folder.
+    """
     named = locate(Path(run))
-    run_path = named if named.is_file() else find_run(run)  # a file, such as a trace, or a run's folder
+    is_file = named.is_file() or (named.name == events.FILE and deferred.is_deferred(named.parent))
+    run_path = named if is_file else find_run(run)  # a file, such as a trace, or a run's folder
+    if record and deferred.folders_in(run_path):
+        record(run_path)
     report = run_path.with_suffix(".html") if run_path.is_file() else run_path.resolve() / REPORT_FILE
     if report == run_path:
         raise BadUsage(f"{run_path} is already a report. Open it in a browser")
@@ -55,10 +63,11 @@ def write(file: Path, run: ReportedRun, course: Course | None = None) -> Path:
 
 
 def _is_up_to_date(report: Path, run_path: Path) -> bool:
-    """Whether the report exists and is newer than the results that it shows."""
+    """Whether the report exists and is newer than the results and traces that it shows."""
     if not report.is_file():
         return False
     sources = [run_path] if run_path.is_file() else [run_path / RESULT_FILE, run_path / ATTEMPTS_FILE]
+    sources += run_path.rglob(events.FILE)
     return all(not each.exists() or each.stat().st_mtime <= report.stat().st_mtime for each in sources)
 
 

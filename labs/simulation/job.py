@@ -84,3 +84,5 @@ class SimJob(msgspec.Struct):
     """The servers, if they are written in Go."""
     stop_at: BusySince | None = None
     """What an earlier run with the same seed has found. This run ends there, and names the server's loop."""
+    trace_at_once: bool = False
+    """Whether to run each seed only once, with a trace, because it is known to fail."""

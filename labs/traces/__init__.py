@@ -6,6 +6,7 @@ Real processes and the simulation write the same file format, so every tool that
 * `events`: The file format: a header, then one event per line.
 * `kinds`: The table of the kinds of event. `fault_states` uses it to follow which servers and links have a fault.
 * `legacy`: Upgrades the events of old traces when they are read.
+* `deferred`: The file that stands in for a trace of the simulation until somebody needs it.
 * `findings`: Why a run has failed, as a value.
 * `recorder`: Collects the events of a run, passes them on to subscribers, and writes the file.
 * `saved_test_requests`: Saves the requests of a test, for labs that check histories with a function of their own.

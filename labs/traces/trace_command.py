@@ -2,7 +2,7 @@
 
 import sys
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -17,7 +17,7 @@ from labs.support.exit_status import EXIT_PASSED, BadUsage, redirect_to_devnull
 from labs.support.paths import display_path, runs_folder
 from labs.support.run_folders import locate
 from labs.support.text import printable_line
-from labs.traces import perfetto, shiviz
+from labs.traces import deferred, perfetto, shiviz
 from labs.traces.causality import causal_future, causal_past
 from labs.traces.event_text import REPLY_KINDS, summary
 from labs.traces.events import FILE, HARNESS, Event, Header, Kind, UnreadableTrace, read, read_lines
@@ -45,6 +45,8 @@ class TraceOptions:
     perfetto: Path | None = None
     course: Course | None = None
     """The course whose message classes give the names of fields, if the trace is too old to contain these names."""
+    record: Callable[[Path], None] | None = None
+    """Records a deferred trace, given the path that it will have."""
 
 
 def run(options: TraceOptions) -> int:
@@ -71,6 +73,9 @@ def _run(options: TraceOptions) -> int:
     if len(files) > 1 and not options.follow:
         _list(console, files)
         return EXIT_PASSED
+    files = [file for file in files if file.exists()] or files[:1]
+    if options.record and deferred.folders_in(files[0]):
+        options.record(files[0])
     if options.follow:
         newest = max(files, key=lambda file: file.stat().st_mtime)
         _print(console, _followed(newest, options), [])
@@ -88,13 +93,16 @@ def _run(options: TraceOptions) -> int:
 
 
 def _files(place: str) -> list[Path]:
-    """Return the traces in `place`: a file, a folder, or the name of a run."""
+    """Return the traces in `place`: a file, a folder, or the name of a run. Those that are deferred do not exist."""
     path = locate(Path(place))
+    if path.name == FILE and deferred.is_deferred(path.parent):
+        return [path]
     if not path.exists():
         path = locate(runs_folder() / place)
     if not path.exists():
         raise BadUsage(f"there is no {place}. Name a trace, a folder, or a run in {display_path(runs_folder())}.")
     files = sorted(path.resolve().rglob(FILE)) if path.is_dir() else [path]
+    files = sorted([*files, *(folder / FILE for folder in deferred.folders_in(path))])
     if not files:
         raise BadUsage(f"there is no {FILE} in {display_path(path)}")
     return files
@@ -141,8 +149,8 @@ def _export(format_: str, header: Header, events: list[Event], file: Path) -> No
 
 
 def _list(console: Console, files: list[Path]) -> None:
-    """Print one line for each trace: its path and how the run ended."""
-    names = [display_path(file) for file in files]
+    """Print one line for each trace: its path and how the run ended. A deferred trace has its folder's path."""
+    names = [display_path(file if file.exists() else file.parent) for file in files]
     width = max(map(len, names))
     for name, file in zip(names, files, strict=True):
         console.print(f"{name:{width}}  {_verdict(file)}")
@@ -150,6 +158,8 @@ def _list(console: Console, files: list[Path]) -> None:
 
 
 def _verdict(file: Path) -> str:
+    if not file.exists():
+        return "failed (traced when you name it)"
     _, _, last = file.read_bytes().rstrip(b"\n").rpartition(b"\n")
     with suppress(msgspec.DecodeError):
         event = msgspec.json.decode(last, type=Event)

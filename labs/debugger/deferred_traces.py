@@ -1,0 +1,181 @@
+"""Record the traces that `lab test` has deferred, by simulating their failures again.
+
+A trace is kept only if it shows the run that has failed. So the code must be unchanged, and the new run must end with
+the same error after the same number of steps. For these failures, that is also the check that a seed repeats its run.
+"""
+
+import os
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from contextlib import ExitStack
+from itertools import groupby
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final, NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+from rich.console import Console
+
+from labs.course import Course, activate_course, inherited_course
+from labs.debugger.schedule_files import job_of
+from labs.runner.code_versions import CodeVersions
+from labs.runner.failure_artifacts import failure_of, header_of_simulation, save_artifacts
+from labs.runner.graded_item import GradedItem
+from labs.runner.options import TestOptions
+from labs.runner.selection import select_one
+from labs.simulation.job import SimJob
+from labs.simulation.one_run import Outcome
+from labs.simulation.worker_pool import SimWorker
+from labs.support.exit_status import BadUsage, interruptible
+from labs.support.paths import root
+from labs.support.text import pluralize, printable
+from labs.traces import deferred, events
+from labs.traces.deferred import DeferredTrace
+
+MAX_TOTAL_STEPS: Final = 900_000
+"""The runs of a folder are recorded up to this many steps. A step takes about 50 bytes, so they fill a report."""
+
+CODE_CHANGED: Final = "the code has changed since this run"
+NOT_REPEATED: Final = "the seed now gives another run: a file has changed, or the seed does not decide everything"
+NOT_YOURS: Final = "only the user and the copy of the labs that have run the test can repeat it"
+
+
+class _Recording(NamedTuple):
+    folder: Path
+    saved: DeferredTrace
+    test: GradedItem
+    job: SimJob
+
+
+def record(place: Path) -> None:
+    """Record the deferred traces in a folder, the most important first. Ctrl-C skips the rest.
+
+    If one cannot be recorded, say why on standard error. Raise `BadUsage` instead if `place` then has no trace at all.
+    """
+    console = Console(stderr=True, highlight=False, markup=False, soft_wrap=True)
+    recorder = _TraceRecorder()
+    try:
+        with interruptible(), console.status("recording traces (Ctrl-C skips this)") as status:
+            recordings = list(recorder.prepare(deferred.folders_in(place, with_recorded=True)))
+            for done, _ in enumerate(recorder.run(recordings), start=1):
+                status.update(f"recording traces: {done} of {len(recordings)} (Ctrl-C skips the others)")
+    except KeyboardInterrupt:
+        if not _has_trace(place):
+            raise
+    notes = [_note(reason, replays) for reason, replays in recorder.problems.items()]
+    if notes and not _has_trace(place):
+        raise BadUsage(notes[0])
+    for note in notes:
+        console.print(note[0].upper() + note[1:])
+    if recorder.left_out:
+        left_out = pluralize(recorder.left_out, "more failure")
+        console.print(f"The report has no room for {left_out}. To see one of them, name its folder.")
+
+
+def _has_trace(place: Path) -> bool:
+    return place.is_file() or any(place.rglob(events.FILE))
+
+
+def _note(reason: str, replays: list[str]) -> str:
+    advice = "Run the tests again."
+    if len(replays) == 1 and replays[0]:
+        advice = f"Run the test again: {replays[0]}"
+    return printable(f"no trace can be recorded for {pluralize(len(replays), 'failure')}, because {reason}. {advice}")
+
+
+class _TraceRecorder:
+    """Records some deferred traces, and collects the reasons why others cannot be recorded."""
+
+    def __init__(self) -> None:
+        self.problems: defaultdict[str, list[str]] = defaultdict(list)
+        """For each reason, the replay commands of the failures that have no trace because of it."""
+        self.left_out = 0
+        """The number of deferred traces beyond `MAX_TOTAL_STEPS`."""
+        self._course = inherited_course()
+        self._versions: dict[tuple[str, str], CodeVersions] = {}
+
+    def prepare(self, folders: Iterable[Path]) -> Iterator[_Recording]:
+        """Yield the runs to record, in the order of their tests, until they have `MAX_TOTAL_STEPS`."""
+        steps = 0
+        for folder, saved in sorted(self._read(folders), key=lambda each: each[1].rank):
+            if not deferred.is_deferred(folder):
+                steps += saved.steps  # otherwise each `lab show` would record more
+            elif steps >= MAX_TOTAL_STEPS:
+                self.left_out += 1
+            else:
+                try:
+                    yield self._recording(folder, saved)
+                    steps += saved.steps
+                except BadUsage as error:
+                    self.problems[str(error)].append(saved.replay)
+
+    def _read(self, folders: Iterable[Path]) -> Iterator[tuple[Path, DeferredTrace]]:
+        for folder in folders:
+            try:
+                saved = DeferredTrace.read(folder)
+                is_own = (folder / deferred.FILE).stat().st_uid == os.getuid()
+            except (OSError, msgspec.DecodeError):
+                self.problems[f"the file {deferred.FILE} cannot be read"].append("")
+                continue
+            # The file names code to run. Looking at somebody else's results must not run their code.
+            if (is_own and saved.harness == str(root())) or not deferred.is_deferred(folder):
+                yield folder, saved
+            else:
+                self.problems[NOT_YOURS].append("")
+
+    def _recording(self, folder: Path, saved: DeferredTrace) -> _Recording:
+        """Raises `BadUsage` if the run cannot be repeated."""
+        course = self._course_of(saved)
+        submission = Path(saved.submission) if saved.submission else None
+        if submission and not submission.is_dir():
+            raise BadUsage(f"the submission {submission} is gone")
+        test = select_one(course, str(course.locate(saved.test))).for_episode(saved.episode)
+        versions = self._versions.setdefault((saved.course, saved.submission), CodeVersions(course, submission))
+        if versions.of(test) != saved.code:
+            raise BadUsage(CODE_CHANGED)
+        job = job_of(course, test, saved.seed, submission, saved.patience)
+        header = header_of_simulation(test, saved.seed, saved.replay, job.go)
+        job = replace(job, header=header, record_choices=False, digests=False, trace_at_once=True)
+        return _Recording(folder, saved, test, job)
+
+    def _course_of(self, saved: DeferredTrace) -> Course:
+        return activate_course(Path(saved.course)) if saved.course else self._course
+
+    def run(self, recordings: list[_Recording]) -> Iterator[None]:
+        """Simulate the runs on all cores, and keep their traces. Yield after each."""
+        for _, of_course in groupby(recordings, lambda each: each.saved.course):
+            yield from self._run_of_one_course(list(of_course))
+
+    def _run_of_one_course(self, recordings: list[_Recording]) -> Iterator[None]:
+        course = self._course_of(recordings[0].saved)  # the workers inherit it
+        with ExitStack() as stack:
+            # A trace gets its name only when it is complete, because another command may be reading the folder.
+            by_scratch = {}
+            for each in recordings:
+                try:
+                    by_scratch[stack.enter_context(TemporaryDirectory(prefix=".", dir=each.folder))] = each
+                except OSError as error:
+                    self._note_write_error(each, error)
+            workers = stack.enter_context(SimWorker(TestOptions(course=course).sim_workers))
+            jobs = [replace(each.job, folder=scratch) for scratch, each in by_scratch.items()]
+            for job, outcome in workers.run_jobs(jobs):
+                self._keep(by_scratch[str(job.folder)], outcome, Path(str(job.folder), str(outcome.seed)))
+                yield
+
+    def _keep(self, recording: _Recording, outcome: Outcome, scratch: Path) -> None:
+        """If the run has failed as before, move its trace from the folder `scratch` to that of the failure."""
+        folder, saved, test, _ = recording
+        # How far an endless loop gets before the watchdog ends it depends on the machine.
+        is_as_long = outcome.steps == saved.steps or outcome.runaway
+        if outcome.status != "failed" or outcome.finding.signature != saved.signature or not is_as_long:
+            self.problems[NOT_REPEATED].append(saved.replay)
+            return
+        try:
+            save_artifacts(outcome, scratch, failure_of(test, outcome, saved.replay, str(folder)))
+            (scratch / events.FILE).replace(folder / events.FILE)
+        except OSError as error:
+            self._note_write_error(recording, error)
+
+    def _note_write_error(self, recording: _Recording, error: OSError) -> None:
+        self.problems[f"the run's folder cannot be written ({error.strerror})"].append(recording.saved.replay)
