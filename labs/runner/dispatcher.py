@@ -68,6 +68,7 @@ class Dispatcher:
         return any(self._shares) and not self._session.shouldfail
 
     def _start_tests(self) -> None:
+        self._idle = [worker for worker in self._idle if not worker.connection.poll()]  # the others have been killed
         while self._has_tests() and (len(self._running) < self._usual or self._has_room_for_extra_test()):
             try:
                 worker = self._idle.pop() if self._idle else self._start_worker()
