@@ -280,7 +280,7 @@ class Client(Channel):
         calls, self._calls = self._calls, {}
         for future, request, _, _ in calls.values():
             if not future.done():
-                reason = f": {exc}" if exc is not None else ""
+                reason = f": {str(exc) or type(exc).__name__}" if exc is not None else ""
                 future.set_exception(CallFailed(f"no reply to {request.__name__}, the connection ended{reason}"))
 
 

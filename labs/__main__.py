@@ -1,7 +1,9 @@
 """The start of the `lab` command, and of `python -m labs`. Ctrl-C at any moment ends it without a traceback."""
 
 import gc
+import math
 import os
+import resource
 import signal
 import sys
 
@@ -18,10 +20,13 @@ def main() -> None:
     handler_outside_command = signal.SIG_DFL if callable(handler_in_command) else handler_in_command
     signal.signal(signal.SIGINT, handler_outside_command)
     signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})  # ./lab blocks it while Python starts
-    from labs.support.exit_status import EXIT_BAD_USAGE, EXIT_INTERRUPTED
+    from labs.support import soft_limits
+    from labs.support.exit_status import EXIT_BAD_USAGE, EXIT_INCONCLUSIVE, EXIT_INTERRUPTED
     from labs.support.gc_tuning import gc_freeze_after
 
     sys.unraisablehook = _unraisable
+    soft_limits.raise_as_needed()
+    _report_end_of_cpu_time()
     try:
         with gc_freeze_after():
             from labs import cli
@@ -37,10 +42,47 @@ def main() -> None:
     except BaseException as error:
         if is_interruption(error):
             sys.exit(EXIT_INTERRUPTED)
+        if limit := _reached_limit(error):
+            print(f"lab: {limit}", file=sys.stderr)
+            sys.exit(EXIT_INCONCLUSIVE)
         try:
             sys.excepthook(type(error), error, error.__traceback__)
         finally:
             sys.exit(EXIT_BAD_USAGE)  # Python's own status 1 would mean that a test has failed
+
+
+def _reached_limit(error: BaseException) -> str:
+    """Return a message about the limit of the machine that has caused this error, or ""."""
+    from labs.support import soft_limits
+
+    try:
+        from labs.processes import machine_limits
+
+        return machine_limits.explain(error)
+    except (ImportError, MemoryError, OSError):  # a very low limit leaves no room even for this
+        return soft_limits.lowest_message()
+
+
+def _report_end_of_cpu_time() -> None:
+    """If this process reaches `ulimit -t`, let it say so and end. Its child processes notice that, and clean up."""
+    from labs.support import soft_limits
+    from labs.support.exit_status import EXIT_INCONCLUSIVE
+
+    limit = soft_limits.limit_of(resource.RLIMIT_CPU)
+    if limit.value == math.inf:
+        return
+    errors = os.dup(2)  # pytest redirects the standard descriptors
+    main_process = os.getpid()
+
+    def end(*_: object) -> None:
+        if os.getpid() != main_process:  # a forked worker dies of the signal, and the main process reports that
+            signal.signal(signal.SIGXCPU, signal.SIG_DFL)
+            signal.raise_signal(signal.SIGXCPU)
+        show_cursor = "\x1b[?25h" if os.isatty(errors) else ""  # a progress bar may have hidden it
+        os.write(errors, f"{show_cursor}\nlab: {limit.message()}\n".encode())
+        os._exit(EXIT_INCONCLUSIVE)
+
+    signal.signal(signal.SIGXCPU, end)
 
 
 def is_interruption(error: BaseException | None) -> bool:

@@ -4,7 +4,6 @@ import importlib.metadata
 import os
 import platform
 import re
-import resource
 import shutil
 import statistics
 import subprocess
@@ -16,26 +15,27 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-import psutil
-
 from common import platforms
 from labs.building import NotBuilt, ProgressCallback, ignore_progress
 from labs.building.go_simulation_build import toolchain
 from labs.course.submission import default_submission
 from labs.go import go_submission, installation
-from labs.processes import available_resources, load_monitor
+from labs.processes import available_resources, load_monitor, machine_limits
 from labs.sandbox import layers
+from labs.support import disk_space
+from labs.support.exit_status import LimitReached
 from labs.support.files import allows_symlinks
 from labs.support.paths import runs_folder
+from labs.support.soft_limits import Limit
 
 PRESSURE_SECONDS: Final = 0.2
 """The check of the machine's load measures for this many seconds."""
 RUNTIMES: Final = {"node": "--version", "go": "version"}
 """Programs for servers in other languages, with the argument that makes each print its version."""
-REQUIRED_CHECKS: Final = ("Python", "Memory", "Open files", "Go")
+REQUIRED_CHECKS: Final = ("Python", "Memory", "Go")
 """The checks that matter for every lab. The other checks concern the speed, the sandbox, or other languages."""
-MIN_OPEN_FILES: Final = 4096
-"""The number of open files that a run with several workers may need."""
+LIMIT_PREFIX: Final = "Limit: "
+"""The names of the checks of limits begin with this text. They matter for every lab, too."""
 GIB: Final = 2**30
 MIN_FREE_MEMORY_BYTES: Final = 1 * GIB
 """The check of the memory passes if more than this many bytes are free."""
@@ -66,7 +66,8 @@ def run_checks(announce: ProgressCallback = ignore_progress) -> list[MachineChec
         _system(),
         _cores(),
         _memory(),
-        _files(),
+        *_limits(),
+        *_disk(runs_folder().parent),
         *_folder(runs_folder().parent),
         _uvloop(),
         _runtimes(),
@@ -80,7 +81,8 @@ def run_checks(announce: ProgressCallback = ignore_progress) -> list[MachineChec
 
 def conclusion(checks: list[MachineCheck]) -> str:
     """Say in one sentence whether the labs will work here."""
-    lacking = [check.name for check in checks if check.name in REQUIRED_CHECKS and not check.ok]
+    required = [check for check in checks if check.name in REQUIRED_CHECKS or check.name.startswith(LIMIT_PREFIX)]
+    lacking = dict.fromkeys(check.name.removeprefix(LIMIT_PREFIX) for check in required if not check.ok)
     if lacking:
         return "The labs need more than this machine has: " + ", ".join(lacking)
     return "Everything that you need for the labs is here."
@@ -109,18 +111,51 @@ def _cores() -> MachineCheck:
 
 def _memory() -> MachineCheck:
     total = available_resources.memory()
-    free = min(total, psutil.virtual_memory().available)
+    free = available_resources.free_memory()
     found = f"{free / GIB:.1f} of {total / GIB:.1f} GiB free"
     return _check("Memory", found, free > MIN_FREE_MEMORY_BYTES, "use fewer workers (-n)")
 
 
-def _files() -> MachineCheck:
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    max_files = sys.maxsize if hard == resource.RLIM_INFINITY else hard
-    max_files_text = "no limit" if max_files == sys.maxsize else str(max_files)
-    return _check(
-        "Open files", f"{soft} ({max_files_text} at most)", max_files >= MIN_OPEN_FILES, "use fewer workers (-n)"
-    )
+def _limits() -> list[MachineCheck]:
+    """Compare each limit that this machine sets with the needs of the tests.
+
+    A student's solution decides the language. Without one, a limit is enough if it suits Python.
+    """
+    platforms.raise_file_limit()  # as a test does
+    language = "go" if _is_in_go() else "python"
+    for_go = {limit.resource: limit for limit in machine_limits.limits("go")}
+    return [_limit(limit, for_go.get(limit.resource, limit)) for limit in machine_limits.limits(language)]
+
+
+def _limit(limit: Limit, for_go: Limit) -> MachineCheck:
+    found = f"{limit.name} is {limit.amount(limit.value)}"
+    if limit.used:
+        found += f", of which {limit.used} are in use"
+    need = f"the tests need {limit.amount(limit.used + limit.need.most)}"
+    if for_go.need.most > limit.need.most:
+        need += f", or {limit.amount(limit.used + for_go.need.most)} with a solution in Go"
+    consequence = ""
+    if limit.is_too_low:
+        consequence = f"{need}: {limit.advice}"
+    elif for_go.is_too_low:
+        consequence = need
+    return MachineCheck(f"{LIMIT_PREFIX}{limit.resource}", found, not limit.is_too_low, consequence)
+
+
+def _disk(folder: Path) -> list[MachineCheck]:
+    """Check the disks for the files of runs and for temporary files. Return [] if both have room."""
+    places = dict.fromkeys([folder, Path(os.environ.get("TMPDIR", "/tmp"))])
+    advice = "free some space, or ask the administrator for a larger quota"
+    return [
+        MachineCheck(f"{LIMIT_PREFIX}disk space", f"no room in {place}: its disk or your quota is full", False, advice)
+        for place in places
+        if disk_space.is_full(place)
+    ]
+
+
+def _is_in_go() -> bool:
+    mine = default_submission()
+    return mine is not None and go_submission.is_root(mine)
 
 
 def _folder(folder: Path) -> list[MachineCheck]:
@@ -168,12 +203,14 @@ def _go_simulation(announce: ProgressCallback) -> list[MachineCheck]:
     is_other_language = mine is not None and not go_submission.is_root(mine)
     if is_other_language or go_submission.missing_compiler(mine or Path(), chosen_in=mine):
         return []
+    machine_limits.economize()
     try:
         with TemporaryDirectory() as builds:
             version = toolchain(Path(builds), announce, mine).version
             return [MachineCheck("Go in the simulation", f"works with {version}", True)]
-    except NotBuilt as error:
-        return [MachineCheck("Go in the simulation", "does not work", False, str(error))]
+    except (NotBuilt, OSError) as error:
+        reason = machine_limits.explain(error, "go") or str(error)
+        return [MachineCheck("Go in the simulation", "does not work", False, reason)]
 
 
 def _version(program: str, argument: str) -> str:
@@ -196,6 +233,8 @@ def _sandbox() -> list[MachineCheck]:
         return [
             MachineCheck("Sandbox", error.why, False, "lab grade needs --no-sandbox: grade only code that you trust")
         ]
+    except (LimitReached, OSError) as error:
+        return [MachineCheck("Sandbox", "could not be checked", False, machine_limits.explain(error) or str(error))]
     missing = {layer.name for layer in probed.layers if not layer.works}
 
     def consequence(name: layers.LayerName) -> str:

@@ -77,7 +77,9 @@ def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int
             from labs.simulation import worker_pool
 
             worker_pool.prestart_worker()
+        from labs.processes import machine_limits
         from labs.runner import run_suites, seed_search
+    machine_limits.economize()
 
     def simplify_failure(*arguments: Any) -> Any:
         """Look for a simpler run with the same failure. The runner calls this with the arguments of `simplify`."""

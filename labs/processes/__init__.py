@@ -15,6 +15,7 @@
 * `spare_capacity`: Admits more tests than usual while cores are idle.
 * `available_resources`: The processors, memory and processes that the harness may use. In a container, `control_groups`
   set these limits.
+* `machine_limits`: Decides whether a limit of the machine, such as `ulimit -u`, has made a test fail, and names it.
 * `tcp_table`: Reads the kernel's table of TCP sockets.
 * `shutdown_signals`: Lets a test clean up after Ctrl-C or SIGTERM.
 * `leftovers`: Counts and removes the processes and socket files that a run has left behind.

@@ -76,6 +76,9 @@ class ClusterLogs:
                 logs.shorten(file, max_bytes)
 
         await asyncio.get_running_loop().run_in_executor(self._writer, shorten, list(self.files.values()))
+        # End the thread now. Otherwise the episodes of a sweep would each keep one until the next garbage collection.
+        self._writer.shutdown(wait=False)
+        self._writer = ThreadPoolExecutor(1)
 
     def max_bytes_written(self) -> int:
         """Return the greatest number of bytes that one server has written to its log."""

@@ -223,6 +223,11 @@ class ForkServerClient:
         if self._process is not None:
             self._shut_down("its fork server was closed")
 
+    def reset(self) -> None:
+        """Like `close`, but also forget that the import has failed. The next `open` tries it again."""
+        self.close()
+        self._failure = None
+
     # --- the connection ----------------------------------------------------------------------------------------------
 
     def _program(self) -> tuple[list[str], dict[str, str]]:

@@ -286,12 +286,17 @@ class LoadMonitor:
         io_wait_seconds = min(now.io_wait_seconds - before.io_wait_seconds, now.disks - before.disks)
         self.stall = max(self.stall, min(1.0, io_wait_seconds / seconds))
 
+    @property
+    def has_run_out_of_memory(self) -> bool:
+        """Whether Linux has killed a process for lack of memory."""
+        return self._kills > self._kills_before
+
     def overload_reason(self) -> str:
         """Return a message that says why the machine was too busy for a verdict, or an empty string if it was not.
 
         If the test's own servers kept the disk busy or used up the memory for TCP, the verdict counts anyway.
         """
-        if self._kills > self._kills_before:
+        if self.has_run_out_of_memory:
             return "it ran out of memory, and Linux killed a process"
         if not self._had_tcp_memory and self._buffered <= MAX_BUFFERED_BYTES:
             return "Linux had too little memory for TCP connections"

@@ -439,6 +439,11 @@ class ProcessCluster(Cluster):
         assert process is not None, f"{name} was never started"
         return process.pid
 
+    @property
+    def was_stopped(self) -> bool:
+        """Whether the harness has stopped all servers, for example because one has broken a rule of the sandbox."""
+        return self._stopped is not None
+
     def _check_servers(self) -> None:
         if self._stopped:
             raise self._stopped()

@@ -1,16 +1,21 @@
 """The programs of a submission that is not in Python. A run builds each of them once for each world."""
 
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from labs.building import BuildFailed, NotBuilt, ProgressCallback, diagnosis
 from labs.building.go_simulation_build import build_for_simulation
 from labs.course.submission import SubmissionCommand, commands
 from labs.go.simulated_program import GoProgram
+from labs.processes import machine_limits
 from labs.processes.launcher import Launcher
 from labs.runner.graded_item import GradedItem, World, WorldReport
 from labs.runner.options import TestOptions
 from labs.scoring.results import Failure
+from labs.support import soft_limits
+
+MAX_QUOTED_LINES: Final = 4
+"""If a limit of the machine has stopped a build, this many lines of its error are shown. Stacks follow them."""
 
 
 class Program(NamedTuple):
@@ -35,7 +40,7 @@ class Program(NamedTuple):
         """Return the result of a test that cannot run, because this program could not be built."""
         failure = Failure(self.error, seed, item.replay(options, world, seed), str(folder))
         if not self.has_verdict:
-            failure.cause = "not built"
+            failure.cause = "machine limit" if self.error.startswith(soft_limits.PREFIX) else "not built"
             return WorldReport("inconclusive", 1, [], failure, undecided=1)
         failure.cause = "not loaded"
         return WorldReport("failed", 1, [seed], failure)
@@ -67,6 +72,9 @@ class ProgramCache:
                 return program._replace(simulated=simulated_program(options, package, announce))
             built = self._launcher.build(command, options.builds, options.race, announce) if command.build else command
         except (BuildFailed, NotBuilt) as error:
+            if limit := machine_limits.explain(error, command.language):
+                beginning = "\n".join(str(error).splitlines()[:MAX_QUOTED_LINES])
+                return Program(error=f"{limit}\nThis happened: {beginning}", has_verdict=False)
             return Program(error=str(error), has_verdict=isinstance(error, BuildFailed))
         warning = "" if command.kit else diagnosis.warning(built)
         return program._replace(command=built, warning=warning, parameters=command.parameters())

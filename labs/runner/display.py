@@ -20,6 +20,7 @@ from rich.progress_bar import ProgressBar
 from rich.table import Table
 from rich.text import Text
 
+from labs.processes import machine_limits
 from labs.runner import captured_output, failure_text, points_summary
 from labs.runner.graded_item import GradedItem
 from labs.runner.in_simulation import SeedsInterrupted
@@ -42,7 +43,7 @@ from labs.scoring.results import (
     summarise,
 )
 from labs.support import jsonlines
-from labs.support.exit_status import BadUsage, redirect_to_devnull
+from labs.support.exit_status import BadUsage, LimitReached, redirect_to_devnull
 from labs.support.text import pluralize, printable
 
 MAX_RUNNING_LINES: Final = 8
@@ -100,7 +101,7 @@ class Reporter:
         self.unbuilt: set[str] = set()
         """The suites whose build has failed. The user has seen the error, so these suites' tests are not shown."""
         self.shows_results = True
-        """False if the run has no results, because the disk is full."""
+        """False if the run has no results, because of a full disk or another limit of the machine."""
         self.interrupted = False
         """Whether the user stopped the run early."""
         self._seeds_left = ""
@@ -163,8 +164,11 @@ class Reporter:
         if report.failed:
             self.problems.append(report.longreprtext)
 
-    def pytest_internalerror(self, excrepr: object) -> None:
-        """Remember an error in the harness."""
+    def pytest_internalerror(self, excrepr: object, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
+        """Remember an error in the harness. Raises `LimitReached` if a limit of the machine has caused it."""
+        if limit := machine_limits.explain(excinfo.value):
+            self.shows_results = False
+            raise LimitReached(limit)
         self.problems.append(str(excrepr))
 
     def pytest_runtest_logstart(self, nodeid: str) -> None:
@@ -184,7 +188,9 @@ class Reporter:
             self._attempts[report.nodeid] = attempt = self._expected[report.nodeid]
             attempt.failure = Failure(report.longreprtext, seed=0, replay="", folder=str(self.folder))
             attempt.failure.tidy()
-            if getattr(report, "is_inconclusive", False):  # its worker was killed, see `dispatcher`
+            if limit := machine_limits.explain(report.longreprtext):
+                attempt.failure.blame_limit(limit)
+            if limit or getattr(report, "is_inconclusive", False):  # its worker was killed, see `dispatcher`
                 attempt.status = "inconclusive"
                 attempt.runs = attempt.undecided = 1
 
@@ -342,7 +348,7 @@ class Reporter:
         attempts = [each for each in self._with_skipped() if each.suite not in self.unbuilt]
         run = FinishedRun(self.folder, attempts, time.monotonic() - self._started, self.interrupted)
         screen = LastScreen(self.console, self._options, self._items, run, self._record)
-        if failures_in_order(attempts):
+        if any(each.failure and each.failure.cause != "machine limit" for each in attempts):
             with suppress(KeyboardInterrupt):
                 self._explain(screen)
         screen.show()

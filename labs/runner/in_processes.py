@@ -14,6 +14,7 @@ from common.main import STAMP_OUTPUT
 from labs.cluster import sweep_episode_loop
 from labs.course.submission import module_path
 from labs.go.hint_translation import translate_hint
+from labs.processes import machine_limits
 from labs.processes.launcher import Launcher
 from labs.processes.load_monitor import wait_for_ports
 from labs.processes.load_throttle import LoadThrottle
@@ -23,7 +24,7 @@ from labs.runner.built_programs import ProgramCache
 from labs.runner.failure_artifacts import header_of, verdict_of
 from labs.runner.graded_item import GradedItem, WorldReport
 from labs.runner.options import TestOptions
-from labs.runner.process_run import ProcessRun
+from labs.runner.process_run import BUSY_ADVICE, ProcessRun
 from labs.runner.progress_file import progress_file
 from labs.scoring.pass_rate import MAX_RUNS, RunCounts, decide
 from labs.scoring.results import REMARK_FILE, Failure, Status
@@ -69,6 +70,8 @@ class ProcessRunner:
         """The names of the episodes that the latest run of a sweep has found."""
         self._triggered = False
         """Whether the episode of the latest run has been triggered."""
+        self._advice = BUSY_ADVICE
+        """What the user can do if the latest run was inconclusive."""
         self.has_hung = False
         """Whether the latest run has hung."""
         if options.show_output:
@@ -140,6 +143,7 @@ class ProcessRunner:
     def _conclusively(self, item: GradedItem, seed: int, folder: Path, explains: bool = True) -> WorldReport:
         """Run the test once, and repeat it `REQUIRED_PASSES` times in isolation if it fails on a busy machine.
 
+        If a limit of the machine makes it fail, it is repeated only if other tests may have used up the resource.
         If `explains` is true, a test that failed without hanging may run once more, to record all messages.
         """
         starved = 0  # the number of runs that failed on a busy machine
@@ -157,9 +161,12 @@ class ProcessRunner:
                     failure.message = "the test was not started, because the machine had no free ports."
                 else:
                     LOAD_THROTTLE.wait()
-                    status = self._once(item, seed, run_folder, failure, self._records_all(item))
+                    status = self._once(item, seed, run_folder, failure, self._records_all(item), is_first=tried == 0)
             tried += 1
-            if status == "passed":
+            if failure.cause == "machine limit":
+                if tried > 1 or not machine_limits.is_shared(failure.message):
+                    return WorldReport(status, 1, [], failure, undecided=1, starved=starved)
+            elif status == "passed":
                 passes_needed -= 1
             elif status == "inconclusive":
                 starved += 1
@@ -167,7 +174,7 @@ class ProcessRunner:
             else:
                 break
         if status == "inconclusive":
-            failure.message += f"\nThis happened in {MAX_STARVED_RUNS} runs. Try again when the machine is less busy."
+            failure.message += f"\nThis happened in {MAX_STARVED_RUNS} runs. {self._advice}"
             return WorldReport(status, 1, [], failure, undecided=1, starved=starved - 1)
         if status == "passed":
             return WorldReport(status, 1, starved=starved)
@@ -208,15 +215,25 @@ class ProcessRunner:
         failure.rerun_note = f"It ran once more to record all messages, and {outcome}. That run is in {place}"
         return failure
 
-    def _once(self, item: GradedItem, seed: int, folder: Path, failure: Failure, tap_all: bool) -> Status:
+    def _once(
+        self, item: GradedItem, seed: int, folder: Path, failure: Failure, tap_all: bool, is_first: bool = False
+    ) -> Status:
         """Run the test once. Its files count towards `Launcher.max_kept_bytes`, even after an exception."""
         try:
-            return run(self._run_in_cluster(item, seed, folder, failure, tap_all))
+            return run(self._run_in_cluster(item, seed, folder, failure, tap_all, is_first))
+        except Exception as error:
+            if not (limit := machine_limits.explain(error)):
+                raise
+            if failure.cause != "machine limit":
+                failure.message = f"{type(error).__name__}: {error}"
+                failure.blame_limit(limit)
+            self._launcher.fork_servers.close()  # the test's servers may still run
+            return "inconclusive"
         finally:
             self._keep_if_there_is_room(folder)
 
     async def _run_in_cluster(
-        self, item: GradedItem, seed: int, folder: Path, failure: Failure, tap_all: bool
+        self, item: GradedItem, seed: int, folder: Path, failure: Failure, tap_all: bool, is_first: bool
     ) -> Status:
         """Run the test in a new cluster, and record it. If it does not pass, write the reason into `failure`."""
         package = item.suite.package
@@ -234,8 +251,11 @@ class ProcessRunner:
         cluster.language = program.language
         limit = item.grade.within * self.options.patience
         try:
-            process_run = ProcessRun(item, cluster, self._launcher, folder, failure)
+            process_run = ProcessRun(item, cluster, self._launcher, folder, failure, is_first)
             status = await process_run.run(limit)
+            if status == "inconclusive" and (cluster.not_loaded or failure.cause == "machine limit"):
+                fork_server.reset()  # the machine may have kept it from starting properly
+            self._advice = process_run.advice
             self.has_hung = process_run.has_hung
             self._learned = cluster.episodes
             self._triggered = cluster.episode_triggered

@@ -5,8 +5,8 @@ in which the failure's evidence gets its rows before the commands do.
 """
 
 import os
-from collections.abc import Callable, Sequence
-from contextlib import AbstractContextManager, suppress
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -17,6 +17,7 @@ from rich.console import Console
 from rich.text import Text
 
 from labs.course.manifest import Suite
+from labs.processes import machine_limits
 from labs.runner import failure_text, points_summary, stage_progress
 from labs.runner.graded_item import GradedItem
 from labs.runner.lower_services import LowerFailure, LowerServices
@@ -82,6 +83,8 @@ class LastScreen:
         self._failed = failures_in_order(run.attempts)
         self._changes = record.add_results((self._item(attempts[0]), attempts) for attempts in by_test(run.attempts))
         self._is_simplified = False
+        self._reached_limit = ""
+        """The message about a limit of the machine that has stopped a step of the explanation."""
         self._lower_failure: LowerFailure | None = None
         self._lower_not_passed: list[Suite] = []
         first = self._failed[0].failure if self._failed else None
@@ -94,9 +97,16 @@ class LastScreen:
         attempt = self._failed[0]
         return attempt.world == "sim" and attempt.status == "failed" and not self._run.interrupted
 
-    def catching_errors(self) -> AbstractContextManager[None]:
-        """Return a guard for a step of the explanation. If the step raises an exception, the screen says so."""
-        return explanation_errors.saved_in(self._failure_folder)
+    @contextmanager
+    def catching_errors(self) -> Iterator[None]:
+        """Guard a step of the explanation. If the step raises an exception, the screen says so."""
+        with explanation_errors.saved_in(self._failure_folder):
+            try:
+                yield
+            except Exception as error:
+                if not (limit := machine_limits.explain(error)):
+                    raise
+                self._reached_limit = limit
 
     def explain_failure(self, simplify: Simplifier | None, progress: Callable[[str], object]) -> None:
         """Add a story to the failure that will be shown. In the simulation, first look for a simpler run.
@@ -224,6 +234,8 @@ class LastScreen:
         lines = self._unfinished_before(attempt)
         if not lines and (failure := self._lower_cause):
             lines = self._steps.lower_cause(failure, attempt.suite, self._console.width)
+        if self._reached_limit:
+            lines.append(Text(f"The explanation is incomplete, because {self._reached_limit}", "yellow"))
         file = self._failure_folder / explanation_errors.TRACEBACK_FILE
         if file.exists():
             lines.append(Text(f"{explanation_errors.NOTE} Traceback: {display_path(file)}", "yellow"))
@@ -244,7 +256,8 @@ class LastScreen:
 
     def _page(self, attempt: Attempt) -> list[Text]:
         """Say where to read about the failure's stage, unless the cause may be in any other."""
-        is_elsewhere = self._unfinished_before(attempt) or self._lower_cause
+        is_limit = attempt.failure and attempt.failure.cause == "machine limit"
+        is_elsewhere = is_limit or self._unfinished_before(attempt) or self._lower_cause
         return [] if is_elsewhere or self._item(attempt).is_generated else self._steps.page(attempt.lab, attempt.stage)
 
     def _tools(self, failure: Failure) -> dict[str, str]:

@@ -6,6 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from labs.course.submission import check_runnable
+from labs.processes import machine_limits
 from labs.processes.launcher import Launcher
 from labs.runner.built_programs import ProgramCache
 from labs.runner.course_overrides import course_tests
@@ -38,6 +39,8 @@ class Runner:
         self.programs = ProgramCache(launcher, options)
         self.processes = ProcessRunner(launcher, self.programs, options, run_lock)
         self.simulation = SimRunner(self.programs, options, sim_workers)
+        self._reached_limit = ""
+        """In grading, the message about a limit of the machine that a test has reached."""
         self.explain_early: Callable[[str, str], None] = lambda test, explanation: None
         """Called with the id and the explanation of an essential test that has hung, before it is repeated.
 
@@ -51,11 +54,29 @@ class Runner:
 
     def run(self, item: GradedItem, world: World, seeds: Sequence[int], folder: Path) -> WorldReport:
         """Run the test in one world. The simulation tries the seeds until one fails. Real processes use the first."""
+        failure = Failure("", seeds[0], item.replay(self.options, world, seeds[0]), str(folder))
+        limit = self._reached_limit  # the submission gets no grade, so its other tests would only waste time
+        if not limit:
+            try:
+                report = self._run(item, world, seeds, folder)
+            except Exception as error:
+                if not (limit := machine_limits.explain(error)):
+                    raise
+                failure.message = str(error) or type(error).__name__
+            else:
+                if self.options.is_grading and report.failure and report.failure.cause == "machine limit":
+                    self._reached_limit = report.failure.message.partition("\n")[0]
+                return report
+        failure.blame_limit(limit)
+        return WorldReport("inconclusive", 1, [], failure, undecided=1)
+
+    def _run(self, item: GradedItem, world: World, seeds: Sequence[int], folder: Path) -> WorldReport:
         package = item.suite.package
         if self.options.submission is not None:
             try:
                 check_runnable(self.options.course, self.options.submission, package, world, self.options.sandbox)
             except BadUsage as error:
+                machine_limits.raise_if_reached(error, "go")  # `go env` may have failed
                 return WorldReport("error", 0, [], Failure(str(error), seeds[0], "", str(folder), cause="not loaded"))
         program = self.programs.get(package, world)
         if program.error:
@@ -65,6 +86,7 @@ class Runner:
         else:
             with nullcontext() if self._lock is None else self._lock.hold(alone=False):
                 report = self.simulation.run(item, seeds, folder)
+            _excuse_limit(report, program.language, folder)
         has_failed = report.failure and report.status == "failed" and report.failure.cause != "not loaded"
         if has_failed and course_tests(self.options.course).grade(item).essential:
             self._repeat(item, world, report, folder)
@@ -98,3 +120,13 @@ class Runner:
         else:
             report.repeat = "inconclusive"
             report.failure.message += "\nThis essential test was repeated, but the second run gave no verdict."
+
+
+def _excuse_limit(report: WorldReport, language: str, folder: Path) -> None:
+    """Make the report of a simulated test inconclusive if a limit of the machine has ended a process."""
+    failure = report.failure
+    if failure is None or (report.status != "error" and failure.finding.symptom != "stop"):
+        return
+    if limit := machine_limits.explain(failure.message, language, folder.parent):
+        failure.blame_limit(limit)
+        report.status, report.failed_seeds, report.undecided = "inconclusive", [], 1

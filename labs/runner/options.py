@@ -246,8 +246,9 @@ class TestOptions:
         """The number of processes that share the runs of `--world sim`."""
         from labs.processes import available_resources  # other commands need not import it
 
-        workers = int(available_resources.cores()) if self.workers is None else self.workers
-        return max(1, workers)
+        if self.workers is not None:
+            return max(1, self.workers)
+        return max(1, min(int(available_resources.cores()), available_resources.max_parallel_tests(per_core=1)))
 
     @property
     def seeds_by_time(self) -> bool:

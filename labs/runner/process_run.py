@@ -1,7 +1,9 @@
 """One run of a graded test in real processes: start the cluster, run the test, judge it, and stop the cluster."""
 
 import asyncio
+from collections.abc import Iterator
 from contextlib import suppress
+from itertools import chain
 from pathlib import Path
 from typing import Final
 
@@ -10,9 +12,10 @@ from common.snapshot import Snapshot
 from labs import linearizability
 from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, hang_report, log_warnings
 from labs.cluster.final_state import query_final_state
-from labs.cluster.grading import Inconclusive, NoStart, in_episode, run_graded_test
+from labs.cluster.grading import NoStart, in_episode, run_graded_test
 from labs.cluster.verdicts import NotLinearizable, describe, judge, message_of, status_of
-from labs.processes.forkserver_client import PackageNotImported
+from labs.processes import machine_limits
+from labs.processes.forkserver_client import NotConfined, PackageNotImported
 from labs.processes.launcher import Launcher
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
 from labs.runner.failure_artifacts import line_of_test, log_tails
@@ -20,20 +23,30 @@ from labs.runner.graded_item import GradedItem
 from labs.scoring.results import Failure, Status
 from labs.simulation import task_errors
 from labs.support import disk_space
+from labs.support.soft_limits import Limit
 from labs.support.text import truncate_middle
 
 MIN_HANG_SECONDS: Final = 3.0
 """If a test fails within this many seconds, it does not count as hung, even if it failed by a timeout."""
 MAX_TASK_ERRORS: Final = 10
 """At most this many errors of each server's tasks go into the description of a failure."""
+BUSY_ADVICE: Final = "Try again when the machine is less busy."
 
 
 class ProcessRun:
     """A test with its cluster. If the test does not pass, the reason is written into `failure`."""
 
     def __init__(
-        self, item: GradedItem, cluster: ProcessCluster, launcher: Launcher, folder: Path, failure: Failure
+        self,
+        item: GradedItem,
+        cluster: ProcessCluster,
+        launcher: Launcher,
+        folder: Path,
+        failure: Failure,
+        is_first: bool = False,
     ) -> None:
+        """`is_first` is true for a test's first run. If that is inconclusive, the test runs again, and then alone."""
+        self._is_first = is_first
         self._item = item
         self._cluster = cluster
         self._launcher = launcher
@@ -41,6 +54,11 @@ class ProcessRun:
         self._failure = failure
         self._load_monitor = launcher.watch(cluster)
         self._lacked_memory = asyncio.Event()
+        self._is_disk_full = False
+        self._file_limit: Limit | None = None
+        """The limit for open files, if the harness was close to it when the test failed."""
+        self.advice = BUSY_ADVICE
+        """What the user can do if the test stays inconclusive."""
         self.has_hung = False
         """Whether the test failed after a long wait. A second run would then keep the user waiting, too."""
 
@@ -69,8 +87,8 @@ class ProcessRun:
             self._failure.message = message_of(error, self._cluster)
             self._failure.finding = describe(error, self._cluster)
             self._failure.cause = self._failure.finding.cause
-            if status == "inconclusive":
-                return status
+            if self._blames_limit(error) or status == "inconclusive":
+                return "inconclusive"
             return self._failed(error) if status == "failed" else self._crashed(error)
         return "passed"
 
@@ -103,8 +121,11 @@ class ProcessRun:
     async def _investigate(self, error: Exception) -> None:
         """Note what the servers have written and where they wait, while they still run."""
         cluster, failure = self._cluster, self._failure
-        if disk_space.is_full(self._folder):  # ask now, because closing the cluster frees the space of its logs
-            raise Inconclusive("the disk with the run's folder is full. Free some space.") from error
+        # Ask now, because closing the cluster frees its connections and the space of its logs.
+        self._file_limit = machine_limits.nearly_used_up_files()
+        self._is_disk_full = disk_space.is_full(self._folder)
+        if self._is_disk_full:
+            return
         finding = describe(error, cluster)
         failure.where = line_of_test(self._item, finding.frames)
         logs = {name: cluster.log(name) for name in cluster.names}
@@ -121,6 +142,52 @@ class ProcessRun:
             failure.hang_report = notes.rstrip()
         if self._launcher.is_trusted:
             await query_final_state(cluster, finding.subject)
+
+    def _blames_limit(self, error: Exception) -> bool:
+        """Whether a limit of the machine is to blame, or may be. If so, write that into the failure."""
+        failure = self._failure
+        if self._load_monitor.has_run_out_of_memory:
+            self.advice = machine_limits.memory_advice()
+        elif isinstance(error, NotConfined):
+            self.advice = "`lab doctor` checks the sandbox."
+        if message := self._limit_to_blame(error):
+            if failure.cause == "crash":  # a traceback through the harness would help nobody
+                failure.message = f"{type(error).__name__}: {error}"
+            failure.blame_limit(message)
+            return True
+        if not self._is_first or self._ignores_limits(error):
+            return False
+        # A solution that leaks threads looks the same. A run without other tests beside it will show the difference.
+        return machine_limits.reached_together(self._output(error)) is not None
+
+    def _limit_to_blame(self, error: Exception) -> str:
+        """Return a message about the limit of the machine that has made the test fail, or ""."""
+        cluster = self._cluster
+        lacks_space = isinstance(error, OSError) and error.errno in disk_space.DISK_FULL_ERRNOS
+        if self._is_disk_full or (lacks_space and (self._launcher.shares_disk or disk_space.is_full(self._folder))):
+            return machine_limits.DISK_IS_FULL
+        if self._ignores_limits(error):
+            return ""
+        # An assertion may quote a server. All other errors come from the harness itself.
+        own_errors = [repr(each) for each in machine_limits.chain_of(error) if not isinstance(each, AssertionError)]
+        limit = (
+            machine_limits.reached_by_harness("\n".join(own_errors), cluster.language)
+            or machine_limits.reached_by_servers(self._output(error), cluster.language, len(cluster.names))
+            or self._file_limit
+        )
+        return limit.message() if limit and not self._has_wrong_answers() else ""
+
+    def _ignores_limits(self, error: Exception) -> bool:
+        """Whether no limit of the machine can excuse this error."""
+        has_broken_rule = type(error) is ServerStopped and self._cluster.was_stopped
+        return has_broken_rule or isinstance(error, NotLinearizable | ForbiddenReply)
+
+    def _has_wrong_answers(self) -> bool:
+        return not self._cluster.rules.check and linearizability.check(self._cluster.history).ok is False
+
+    def _output(self, error: Exception) -> Iterator[str]:
+        """Return the error's text and the logs, which are read only when they are needed."""
+        return chain([machine_limits.text_of(error)], map(self._cluster.log, self._cluster.names))
 
     def _failed(self, error: Exception) -> Status:
         """Add the last details to the failure. Return "failed", or "inconclusive" if a busy machine may be to blame."""
@@ -143,10 +210,8 @@ class ProcessRun:
         return "inconclusive" if complaint else "failed"
 
     def _crashed(self, error: Exception) -> Status:
-        """Return the status of a crash: "inconclusive" if a busy machine or a full disk may have caused it."""
-        lacks_space = isinstance(error, OSError) and error.errno in disk_space.DISK_FULL_ERRNOS
-        is_full = lacks_space and (self._launcher.shares_disk or disk_space.is_full(self._folder))
-        is_excused = is_full or (self._load_monitor.overload_reason() and not isinstance(error, MemoryError))
+        """Return the status of a crash: "inconclusive" if a busy machine may have caused it."""
+        is_excused = self._load_monitor.overload_reason() and not isinstance(error, MemoryError)
         return "inconclusive" if is_excused else "error"
 
 

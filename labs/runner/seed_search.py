@@ -16,6 +16,7 @@ from rich.console import Console
 from rich.text import Text
 
 from labs.cluster.sweep_episode_loop import EpisodeCounts
+from labs.processes import machine_limits
 from labs.runner import points_summary, run_suites
 from labs.runner.built_programs import simulated_program
 from labs.runner.discovery import warn_once
@@ -55,6 +56,8 @@ def search(options: TestOptions, seconds: float, simplify: Simplifier) -> int:
             console.print(line)
         return EXIT_PASSED
     item, outcome = seed_search.failed
+    if outcome.status == "error":
+        machine_limits.raise_if_reached(outcome.message)
     # With only one seed, a run that cannot be repeated might pass.
     seeds = MIN_SEEDS_FOR_REPEAT_CHECK if outcome.finding == NOT_REPEATABLE else None
     again = replace(options, targets=(item.target,), keyword=None, seed=outcome.seed, seeds=seeds)

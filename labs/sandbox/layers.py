@@ -14,6 +14,7 @@ from typing import Final, Literal
 import msgspec
 
 from common import platforms
+from labs.processes import machine_limits
 from labs.support.exit_status import BadUsage
 from labs.support.paths import python_path
 
@@ -85,7 +86,7 @@ def explain_missing_layers(missing: Collection[LayerName], exposed: bool = False
 def probe(results: Path) -> ProbeResult:
     """Test all layers, in a separate process. `results` is a folder that servers must not be able to write to.
 
-    Raises `NoSandbox`.
+    Raises `NoSandbox` and `LimitReached`.
     """
     if not platforms.LINUX:
         raise NoSandbox("it needs Linux")
@@ -102,6 +103,10 @@ def probe(results: Path) -> ProbeResult:
     except subprocess.TimeoutExpired:
         raise NoSandbox(f"its check took more than {PROBE_TIMEOUT:g} s") from None
     except subprocess.CalledProcessError as error:
+        machine_limits.raise_if_reached(error)
         last_line = error.stderr.decode(errors="replace").strip().rpartition("\n")[2]
         raise NoSandbox(f"its check failed ({last_line or error.returncode})") from None
-    return msgspec.json.decode(done.stdout, type=ProbeResult)
+    result = msgspec.json.decode(done.stdout, type=ProbeResult)
+    # A layer that has failed because of a limit is not missing, and no server should run without it.
+    machine_limits.raise_if_reached("\n".join(layer.found for layer in result.layers if not layer.works))
+    return result

@@ -60,7 +60,17 @@ JAVA_ETC_FOLDERS: Final = ("java*", "crypto-policies")
 """Folders in /etc that Java needs, for example to make a random id. Python servers do not get them, to start faster."""
 LIBRARY_FOLDERS: Final = ("lib", "lib64", "libexec", "conf")
 """A program in a folder `bin` may need files from these folders, which are next to `bin`."""
-ALLOWED_ENV_VARS: Final = ("PATH", "LANG", "LANGUAGE", "TZ", "TERM", "PYTHONIOENCODING", "PYTHONUTF8", "LAB_LOOP")
+ALLOWED_ENV_VARS: Final = (
+    "PATH",
+    "LANG",
+    "LANGUAGE",
+    "TZ",
+    "TERM",
+    "PYTHONIOENCODING",
+    "PYTHONUTF8",
+    "LAB_LOOP",
+    "GOMAXPROCS",
+)
 """The environment variables that a submission may see, besides those that begin with LC_."""
 
 

@@ -99,6 +99,16 @@ class Failure(msgspec.Struct):
             for name, log in self.logs.items()
         }
 
+    def blame_limit(self, limit: str) -> None:
+        """Say that a limit of the machine has caused this failure, and drop all advice about the solution."""
+        headline = self.message.strip().partition("\n")[0]
+        self.message = f"{limit}\nThis happened: {headline}" if headline and headline != limit else limit
+        self.logs = {}
+        self.cause = "machine limit"
+        self.finding = Finding(cause=self.cause)
+        self.where = self.catches = self.hang_report = self.debug = self.search = ""
+        self.rules = []
+
     def text(self) -> str:
         """Return the whole failure as plain text."""
         logs = [f"--- {name}\n{tail}" for name, tail in self.logs.items()]

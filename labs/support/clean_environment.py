@@ -20,6 +20,8 @@ _ALLOWED_VARIABLES = re.compile(
 )
 """Matches the names of those variables that are kept nevertheless."""
 
+GO_CORES_VARIABLE = "LAB_GO_CORES"
+"""If the harness has set this variable, Go's compiler and servers use only this many cores."""
 _RESTARTED_VARIABLE = "LAB_RESTARTED"
 """This variable tells the new program that `drop_tool_variables` has started it."""
 
@@ -34,7 +36,10 @@ def _without_settings() -> dict[str, str]:
 
 def for_servers() -> dict[str, str]:
     """Return the environment of servers, simulations and builds. It makes Python print UTF-8, whatever the locale."""
-    return _without_settings() | {"PYTHONIOENCODING": "utf-8:backslashreplace"}
+    environment = _without_settings() | {"PYTHONIOENCODING": "utf-8:backslashreplace"}
+    if GO_CORES_VARIABLE in os.environ:
+        environment["GOMAXPROCS"] = os.environ[GO_CORES_VARIABLE]
+    return environment
 
 
 def drop_tool_variables() -> None:

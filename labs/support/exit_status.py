@@ -20,6 +20,10 @@ class BadUsage(ValueError):
     """The command cannot be run as it was typed. The text is one line for the user."""
 
 
+class LimitReached(Exception):
+    """A limit of the machine has stopped the command, which ends as inconclusive. The text is one line for the user."""
+
+
 @contextmanager
 def signal_handler(
     number: signal.Signals, handler: Callable[[int, FrameType | None], object] | signal.Handlers

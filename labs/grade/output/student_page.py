@@ -70,7 +70,7 @@ def _code_digest() -> bytes:
 def _sentence(grade: Grade) -> str:
     """Say how the points come about."""
     if grade.outcome == "not built":
-        return "You have no grade yet, because the grading machine could not build your work."
+        return "You have no grade yet, because the grading machine could not build or run your work."
     if grade.outcome == "held":
         return "You have no grade yet, because staff have to decide how your work is graded."
     if grade.is_awaited:

@@ -21,6 +21,7 @@ from labs.grade.output import result_files
 from labs.sandbox import layers
 from labs.scoring.points import percent
 from labs.scoring.results import Points
+from labs.support import soft_limits
 from labs.support.paths import display_path
 from labs.support.text import pluralize, printable, printable_line, truncate_middle
 
@@ -244,7 +245,9 @@ def _not_built(result: ClassResult) -> Iterator[str]:
             students.setdefault(grade.note, []).append(grade.id)
     for note, names in students.items():
         yield f"No grade for {truncate_middle(', '.join(names))}: {note}"
-    if students:
+    if any(note.startswith(soft_limits.PREFIX) for note in students):
+        yield "Raise that limit, which lab doctor shows, too. Then run the same lab grade again."
+    if any(not note.startswith(soft_limits.PREFIX) for note in students):
         yield "Install what is missing, or correct the submission. Then run the same lab grade again."
     if failed := [grade.id for grade in result.submissions if grade.not_loaded]:
         advice = "If it works on the student's machine, see docs/staff/complaints.md"
