@@ -22,6 +22,7 @@ from labs.dev_commands import selection
 from labs.processes import available_resources
 from labs.report.show_command import open_in_browser
 from labs.support.exit_status import EXIT_FAILED, EXIT_PASSED, BadUsage
+from labs.support.installer import Installer
 from labs.support.paths import display_path, root
 
 JUNIT_FILE: Final = "build/tests.xml"
@@ -158,9 +159,10 @@ def _install(console: Console, requirements: str) -> None:
     if installed.is_file() and installed.read_bytes() == wanted.read_bytes():
         return
     console.print(f"installing the tools in {requirements}")
-    pip = _start(["pip", "-qq", "--disable-pip-version-check", "install", "--no-compile", "-r", requirements])
-    if pip.wait() != 0:
-        raise BadUsage(f"cannot install the tools in {requirements} (see above)")
+    try:
+        Installer(root()).install_requirements(wanted)
+    except OSError as error:
+        raise BadUsage(f"cannot install the tools in {requirements}: {error.strerror}") from None
     installed.write_bytes(wanted.read_bytes())
 
 
