@@ -14,7 +14,8 @@ type labHold struct {
 	mutex     uintptr
 	isReader  bool
 	goroutine uint64
-	callers   [10]uintptr // the innermost first, and then zeros
+	depth     int         // the number of callers
+	callers   [10]uintptr // the innermost first
 }
 
 var (
@@ -47,13 +48,15 @@ func LabTake(mutex uintptr, isReader bool) {
 		}
 		hold := &labHolds[labHoldCount]
 		labHoldCount++
-		*hold = labHold{mutex: mutex, isReader: isReader, goroutine: uint64(gp.goid)}
+		// A loop that polls comes here millions of times. Assigning a whole labHold would take longer than all the rest.
+		hold.mutex, hold.isReader, hold.goroutine = mutex, isReader, uint64(gp.goid)
 		// Following the frame pointers is far quicker than Callers. A processor without them gets no callers.
-		frame := gp.sched.bp
-		for i := 0; i < len(hold.callers) && gp.stack.lo <= frame && frame+2*goarch.PtrSize <= gp.stack.hi; i++ {
+		frame, depth := gp.sched.bp, 0
+		for ; depth < len(hold.callers) && gp.stack.lo <= frame && frame+2*goarch.PtrSize <= gp.stack.hi; depth++ {
 			saved := (*[2]uintptr)(unsafe.Pointer(frame))
-			frame, hold.callers[i] = saved[0], saved[1]
+			frame, hold.callers[depth] = saved[0], saved[1]
 		}
+		hold.depth = depth
 	})
 }
 
@@ -77,8 +80,10 @@ func LabRelease(mutex uintptr, isReader bool) {
 		}
 	}
 	if found >= 0 {
-		copy(labHolds[found:], labHolds[found+1:labHoldCount])
 		labHoldCount--
+		if found < labHoldCount {
+			copy(labHolds[found:], labHolds[found+1:labHoldCount+1])
+		}
 	}
 }
 
@@ -104,7 +109,7 @@ func labPrintHolder(gp *g) {
 		return
 	}
 	print("mutex taken by\n")
-	for _, caller := range hold.callers {
+	for _, caller := range hold.callers[:hold.depth] {
 		labInlined[0] = caller
 		for _, pc := range labExpandInlined(labInlined[:1]) {
 			if f := findfunc(pc - 1); f.valid() {

@@ -65,3 +65,12 @@ func (rw *RWMutex) RUnlock() {
 	runtime.LabRelease(rw.w.labID(), true)
 	rw.labRUnlock()
 }
+
+// A LabMutex is a Mutex whose holder is not recorded. It is for the kit, which locks in each of the solution's Locks.
+type LabMutex struct{ mutex Mutex }
+
+//go:nosplit
+func (m *LabMutex) Lock() { m.mutex.labLock() }
+
+//go:nosplit
+func (m *LabMutex) Unlock() { m.mutex.labUnlock() }

@@ -112,12 +112,14 @@ func lateness(name string, isForCaller bool) time.Duration {
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	if sites[name] == nil {
+	known := sites[name]
+	if known == nil {
 		hash := fnv.New64a()
 		fmt.Fprint(hash, name, os.Getenv("LAB_SEED"))
-		sites[name] = &site{random: hash.Sum64()}
+		known = &site{random: hash.Sum64()}
+		sites[name] = known
 	}
-	if !sites[name].mayBeLate() {
+	if !known.mayBeLate() {
 		return 0
 	}
 	_, file, line, _ := runtime.Caller(depthOfLock)

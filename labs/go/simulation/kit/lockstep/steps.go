@@ -50,7 +50,7 @@ const (
 
 var (
 	// The garbage collector can interrupt a goroutine anywhere, so even one thread needs a mutex.
-	mu       sync.Mutex // guards all variables of this package, except the numbers and flags that each hook reads
+	mu       sync.LabMutex // guards all variables of this package, except the numbers and flags that each hook reads
 	in       *bufio.Reader
 	out      int
 	unsent   []byte
