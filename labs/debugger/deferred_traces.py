@@ -24,7 +24,8 @@ from labs.runner.failure_artifacts import failure_of, header_of_simulation, save
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
 from labs.runner.selection import select_one
-from labs.simulation.job import SimJob
+from labs.simulation.errors import Runaway
+from labs.simulation.job import BusySince, SimJob
 from labs.simulation.one_run import Outcome
 from labs.simulation.worker_pool import SimWorker
 from labs.support.exit_status import BadUsage, interruptible
@@ -35,6 +36,8 @@ from labs.traces.deferred import DeferredTrace
 
 MAX_TOTAL_STEPS: Final = 900_000
 """The runs of a folder are recorded up to this many steps. A step takes about 50 bytes, so they fill a report."""
+WATCHDOG_STEPS: Final = 100_000
+"""A run that a watchdog has to end counts as this many more steps, because it takes at least a second."""
 
 CODE_CHANGED: Final = "the code has changed since this run"
 NOT_REPEATED: Final = "the seed now gives another run: a file has changed, or the seed does not decide everything"
@@ -70,7 +73,7 @@ def record(place: Path) -> None:
         console.print(note[0].upper() + note[1:])
     if recorder.left_out:
         left_out = pluralize(recorder.left_out, "more failure")
-        console.print(f"The report has no room for {left_out}. To see one of them, name its folder.")
+        console.print(f"To save time and space, no trace was recorded for {left_out}. To see one, name its folder.")
 
 
 def _has_trace(place: Path) -> bool:
@@ -82,6 +85,12 @@ def _note(reason: str, replays: list[str]) -> str:
     if len(replays) == 1 and replays[0]:
         advice = f"Run the test again: {replays[0]}"
     return printable(f"no trace can be recorded for {pluralize(len(replays), 'failure')}, because {reason}. {advice}")
+
+
+def _cost(saved: DeferredTrace) -> int:
+    error, _ = saved.signature
+    needs_watchdog = error == Runaway.__name__ and not saved.busy
+    return saved.steps + WATCHDOG_STEPS if needs_watchdog else saved.steps
 
 
 class _TraceRecorder:
@@ -100,13 +109,13 @@ class _TraceRecorder:
         steps = 0
         for folder, saved in sorted(self._read(folders), key=lambda each: each[1].rank):
             if not deferred.is_deferred(folder):
-                steps += saved.steps  # otherwise each `lab show` would record more
+                steps += _cost(saved)  # otherwise each `lab show` would record more
             elif steps >= MAX_TOTAL_STEPS:
                 self.left_out += 1
             else:
                 try:
                     yield self._recording(folder, saved)
-                    steps += saved.steps
+                    steps += _cost(saved)
                 except BadUsage as error:
                     self.problems[str(error)].append(saved.replay)
 
@@ -136,7 +145,8 @@ class _TraceRecorder:
             raise BadUsage(CODE_CHANGED)
         job = job_of(course, test, saved.seed, submission, saved.patience)
         header = header_of_simulation(test, saved.seed, saved.replay, job.go)
-        job = replace(job, header=header, record_choices=False, digests=False, trace_at_once=True)
+        stop_at = BusySince(*saved.busy) if saved.busy else None
+        job = replace(job, header=header, record_choices=False, digests=False, trace_at_once=True, stop_at=stop_at)
         return _Recording(folder, saved, test, job)
 
     def _course_of(self, saved: DeferredTrace) -> Course:

@@ -36,6 +36,8 @@ class DeferredTrace(msgspec.Struct):
     """The type and the origin of the error."""
     steps: int
     """The length of the run, in steps of the event loop."""
+    busy: tuple[float, str] | None = None
+    """If a server in Go was in a busy loop: the time at which the loop began, and the server."""
 
     def write(self, folder: Path) -> None:
         """Save this in the folder of the failed run."""
