@@ -42,8 +42,7 @@ SOURCES: Final = ("index-url", "extra-index-url", "find-links", "no-index")
 
 def for_uv(root: Path) -> tuple[list[str], dict[str, str]]:
     """Return the options and the environment variables that give uv the settings of pip, in the checkout `root`."""
-    own = uv_settings(root)
-    borrowed = {name: values for name, values in pip_settings(root).items() if name not in own}
+    borrowed = _borrow(pip_settings(root), own=uv_settings(root))
     variables = {}
     for name, (variable, separator) in UV_VARIABLES.items():
         if name in borrowed:
@@ -58,11 +57,19 @@ def for_uv(root: Path) -> tuple[list[str], dict[str, str]]:
 
 def for_pip(root: Path) -> dict[str, str]:
     """Return the environment variables that give pip the settings of uv, in the checkout `root`."""
-    own, others = pip_settings(root), uv_settings(root)
+    others = {name: values for name, values in uv_settings(root).items() if name not in ("offline", "cache-dir")}
     if others.keys().isdisjoint(SOURCES):
         others.pop("cert", None)  # many programs read SSL_CERT_FILE, so it may be meant for another server than PyPI
-    borrowed = {name: values for name, values in others.items() if name not in (*own, "offline", "cache-dir")}
+    borrowed = _borrow(others, own=pip_settings(root))
     return {"PIP_" + name.upper().replace("-", "_"): " ".join(values) for name, values in borrowed.items()}
+
+
+def _borrow(others: Settings, own: Settings) -> Settings:
+    """Return the settings of the other tool that a tool lacks. An index brings its certificates with it."""
+    borrowed = {name: values for name, values in others.items() if name not in own}
+    if "index-url" in borrowed:
+        borrowed |= {name: others[name] for name in ("cert", "client-cert") if name in others}
+    return borrowed
 
 
 # --- pip: https://pip.pypa.io/en/stable/topics/configuration/ --------------------------------------------------------

@@ -54,6 +54,7 @@ class SmallCheckout:
         self.root, self.tools, self.home = folder / "a checkout", folder / "tools", folder / "home"
         self.wheels, self.index = folder / "wheels", folder / "index"
         self.variables = {"PATH": str(self.tools), "HOME": str(self.home), "XDG_CONFIG_DIRS": str(folder / "xdg")}
+        self.variables["PIP_CONFIG_FILE"] = os.devnull  # this machine may have an index in /etc/pip.conf
         for each in (self.root / "labs/support", self.tools, self.home):
             each.mkdir(parents=True)
         for tool in ("sh", "cat", "cksum", "dirname", "readlink"):

@@ -91,6 +91,13 @@ def test_pip_gets_the_settings_of_uv(user, files, variables, expected):
     assert index_settings.for_pip(user(files, **variables)) == expected
 
 
+def test_an_index_brings_its_certificate(user):
+    certificates = {"PIP_CERT": "/pip.pem", "SSL_CERT_FILE": "/uv.pem"}
+    assert index_settings.for_pip(user(UV_INDEX_URL=MIRROR, **certificates))["PIP_CERT"] == "/uv.pem"
+    assert index_settings.for_uv(user(PIP_INDEX_URL=MIRROR, **certificates))[1]["SSL_CERT_FILE"] == "/pip.pem"
+    assert "SSL_CERT_FILE" not in index_settings.for_uv(user(PIP_FIND_LINKS="/wheels", **certificates))[1]
+
+
 def test_each_tool_keeps_its_own_setting(user):
     root = user({".config/uv/uv.toml": f"[[index]]\nurl = '{MIRROR}'\ndefault = true"}, PIP_INDEX_URL=OTHER)
     assert index_settings.for_uv(root) == ([], {})

@@ -129,6 +129,8 @@ def test_only_a_slow_pip_is_replaced(with_uv, make, monkeypatch, first_quick, is
 )
 def test_each_tool_follows_the_settings_of_either(checkout, file, text, tool):
     write(checkout.home / file, text.format(index=checkout.index.as_uri(), wheels=checkout.wheels))
+    if file.endswith("pip.conf"):
+        del checkout.variables["PIP_CONFIG_FILE"]
     if tool == "uv":
         checkout.add_uv()
     checkout.set_up()
