@@ -161,8 +161,12 @@ def trace(
 def record_deferred_traces(place: Path) -> None:
     """Record the traces that `lab test` has deferred. Most runs have none, and need not import the simulation."""
     from labs.debugger import deferred_traces
+    from labs.support.run_pruning import forget_usage
 
-    deferred_traces.record(place)
+    try:
+        deferred_traces.record(place)
+    finally:
+        forget_usage(place)
 
 
 @lab.command()

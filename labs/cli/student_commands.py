@@ -101,8 +101,12 @@ def show(course: Course, run: str, opens: bool) -> int:
     RUN is its folder, or its name in `runs`. Without one, show the latest run. FILE is a single trace.
     """
     from labs.report import show_command
+    from labs.support.run_pruning import forget_usage
 
-    return show_command.show(run, opens, course, record_deferred_traces)
+    try:
+        return show_command.show(run, opens, course, record_deferred_traces)
+    finally:
+        forget_usage(Path(run))  # a report may be deep inside the folder of a run
 
 
 @lab.command()

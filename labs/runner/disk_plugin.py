@@ -1,11 +1,13 @@
-"""Stop `lab test` if the disk is full, and delete old files in `runs` when the tests have ended.
+"""Stop `lab test` if the disk is full, and delete old files in `runs` during and after the tests.
 
 A full disk can make anything fail: a server that writes to its log, a trace, a build, or pytest itself. None of these
 failures says anything about the solution. So they are neither shown nor recorded, and the user gets one line instead.
 """
 
+import time
 from collections.abc import Generator
 from pathlib import Path
+from typing import Final
 
 import pytest
 
@@ -15,6 +17,9 @@ from labs.runner.options import TestOptions
 from labs.support import disk_space, run_pruning
 from labs.support.disk_space import DiskFull
 from labs.support.paths import runs_folder
+
+PRUNE_INTERVAL: Final = 10.0
+"""Seconds between two checks whether old runs have to make room for the current one."""
 
 
 def check_space(options: TestOptions) -> None:
@@ -45,8 +50,8 @@ class FullDiskPlugin:
     def __init__(self, options: TestOptions, reporter: Reporter) -> None:
         self._options = options
         self._reporter = reporter
-        self._session: pytest.Session | None = None
         self._error: DiskFull | None = None
+        self._pruned_at = time.monotonic()
 
     @pytest.hookimpl(wrapper=True)
     def pytest_cmdline_main(self) -> Generator[None, object, object]:
@@ -55,10 +60,6 @@ class FullDiskPlugin:
         if self._error:
             raise self._error
         return status
-
-    def pytest_sessionstart(self, session: pytest.Session) -> None:
-        """Remember the session."""
-        self._session = session
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
@@ -72,15 +73,17 @@ class FullDiskPlugin:
         if self._notice(report.longreprtext):
             pytest.exit("the disk is full", pytest.ExitCode.INTERRUPTED)
 
+    def pytest_runtest_logfinish(self) -> None:
+        """Delete old runs as this one grows."""
+        if not self._options.out and time.monotonic() - self._pruned_at >= PRUNE_INTERVAL:
+            run_pruning.prune(runs_folder())
+            self._pruned_at = time.monotonic()
+
     @pytest.hookimpl(wrapper=True)
     def pytest_internalerror(self, excrepr: object) -> Generator[None, list[object], list[object]]:
-        """Keep pytest from printing a traceback, and stop the workers as Ctrl-C would."""
+        """Keep pytest from printing a traceback."""
         results = yield
-        if not self._notice(str(excrepr)):
-            return results
-        if self._session:
-            self._session.exitstatus = pytest.ExitCode.INTERRUPTED
-        return [True]
+        return [True] if self._notice(str(excrepr)) else results
 
     def _notice(self, message: str) -> bool:
         """Whether a full disk may have caused an error. The space may be free again, so its message counts, too."""

@@ -7,7 +7,7 @@ If it is too large, files are deleted in this order, until the rest fits:
 3. The large files of open failures, except the most important one. Their messages stay in the results of their run.
 4. The folders of these failures, and at last their runs. The record of open failures still has their seeds.
 
-Runs in progress, and folders that the user chose, are neither counted nor deleted.
+A run in progress is never touched, and it counts only in step 1. Folders that the user chose are ignored.
 """
 
 from collections.abc import Iterator
@@ -52,14 +52,17 @@ def prune(folder: Path, finished: Path | None = None) -> None:
     runs = sorted((file.parent for file in folder.glob(f"*/{MARKER_FILE}")), reverse=True)
     runs = [run for run in runs if not run.is_symlink()]
     usages = {}
+    in_progress = Usage()
     for run in runs:
         with suppress(OSError):  # the run belongs to another user, or another process deletes it
-            if usage := _usage_if_finished(run, is_finished=run == finished):
-                usages[run] = usage
+            if run != finished and file_locks.is_in_use(run / MARKER_FILE):
+                in_progress += usage_of(run)
+            else:
+                usages[run] = _usage_of_finished(run)
     if not usages:
         return
     total = sum(usages.values(), _usage_besides_runs(folder))
-    if len(runs) <= MAX_KEPT_RUNS and total.fits(MAX_USAGE):
+    if len(runs) <= MAX_KEPT_RUNS and (total + in_progress).fits(MAX_USAGE):
         return
     failures = _open_failures(folder, list(usages))
     # Names have the local time, so after a change of the clock the latest run does not have the greatest name.
@@ -67,7 +70,7 @@ def prune(folder: Path, finished: Path | None = None) -> None:
     newest = finished or (latest if latest in usages else max(usages))
     needed = {newest, latest, *(_run_of(failure, folder) for failure in failures)}
     for run in reversed(usages):
-        if run not in needed and (run in runs[MAX_KEPT_RUNS:] or not total.fits(MAX_USAGE)):
+        if run not in needed and (run in runs[MAX_KEPT_RUNS:] or not (total + in_progress).fits(MAX_USAGE)):
             _delete(run)
             total -= usages[run]
     kept = [run for run in reversed(usages) if run in needed]
@@ -87,11 +90,18 @@ def _trim(paths: Iterator[Path], total: Usage) -> None:
             return
 
 
-def _usage_if_finished(run: Path, is_finished: bool) -> Usage | None:
-    """Return the usage of a run, or None if it is in progress. Measure it again if `lab show` has added files."""
+def forget_usage(place: Path) -> None:
+    """Note that files were added at this place. If it is in a finished run, `prune` will measure that run again."""
+    for folder in (place.resolve(), *place.resolve().parents):
+        marker = folder / MARKER_FILE
+        with suppress(OSError):
+            if marker.stat().st_size:
+                marker.write_text("unknown")
+
+
+def _usage_of_finished(run: Path) -> Usage:
+    """Return the usage of a finished run. Measure it again only if it has changed."""
     marker = run / MARKER_FILE
-    if not is_finished and file_locks.is_in_use(marker):
-        return None
     if max(entry.lstat().st_mtime_ns for entry in run.iterdir()) <= marker.stat().st_mtime_ns:
         with suppress(msgspec.MsgspecError):  # earlier releases wrote only the bytes
             return msgspec.json.decode(marker.read_bytes(), type=Usage)

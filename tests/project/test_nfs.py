@@ -79,7 +79,7 @@ def begin_run(folder):
     run.make_folder()
     for alone in (False, True):
         with RunLock(run.folder).hold(alone):
-            fill(run.folder / "paxos/test_a/history.jsonl", 200)
+            fill(run.folder / "paxos/test_a/history.jsonl", 1)
     return run.folder
 
 

@@ -113,6 +113,15 @@ def test_a_run_that_has_grown_is_measured_again(tmp_path):
     assert existing(old, new) == [new]
 
 
+def test_a_trace_that_is_recorded_later_counts(tmp_path):
+    old, new = make_runs(tmp_path, 2)
+    trace = fill(old / "paxos/test_a/1/trace.jsonl", 0)
+    prune(tmp_path)
+    run_pruning.forget_usage(fill(trace, 101))
+    prune(tmp_path)
+    assert existing(old, new) == [new]
+
+
 def test_the_size_that_an_earlier_release_has_noted_is_replaced(tmp_path):
     old, new = make_runs(tmp_path, 2)
     fill(old / "report.html", 101)
@@ -128,13 +137,13 @@ def test_the_latest_run_is_kept_after_the_clock_was_set_back(tmp_path):
     assert existing(*runs[:2]) == [runs[0]]
 
 
-def test_a_run_in_progress_is_kept_whole_until_it_has_ended(tmp_path):
+def test_a_run_in_progress_displaces_old_runs_and_is_kept_whole_until_it_has_ended(tmp_path):
     runs = make_runs(tmp_path, MAX_KEPT_RUNS + 2)
     history = fill(runs[0] / "paxos/test_a/history.jsonl", 200)
     with (runs[0] / MARKER_FILE).open("rb") as held:
         fcntl.flock(held, fcntl.LOCK_SH)
         prune(tmp_path)
-        assert existing(history, runs[1]) == [history]
+        assert existing(history, *runs[1:]) == [history, runs[-1]]
         prune(tmp_path, finished=runs[0])
     assert existing(history, runs[0]) == [runs[0]]
 
