@@ -178,7 +178,7 @@ def record_deferred_traces(place: Path) -> None:
 @click.option("--data", type=FOLDER, metavar="DIR", help="Keep the data in DIR, and continue with it next time.")
 @click.option("--script", type=EXISTING_FILE, metavar="FILE", help="Run the commands in FILE first.")
 @click.option("--web", is_flag=True, help="Also show a panel in the browser, and print its address.")
-@click.option("--port", type=click.IntRange(1, 65535), metavar="N", help="Like --web, at this port, as for ssh -L.")
+@click.option("--port", type=click.IntRange(0, 65535), metavar="N", help="Like --web, at this port, as for ssh -L.")
 @with_options("out")
 @hidden_patience
 def up(**options: Any) -> int:

@@ -64,7 +64,7 @@ class UpOptions:
     out: Path | None = None
     patience: float = 1.0
     port: int | None = None
-    """The port of the panel. None means any free one."""
+    """The port of the panel, which implies `web`. With 0 or None, the panel takes any free one."""
 
 
 def run(options: UpOptions) -> int:

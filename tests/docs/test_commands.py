@@ -46,6 +46,7 @@ BLANKS = {
     r"(?<=lab )handout$": "handout course",
     r"(?<=lab )new-lab$": "new-lab lock",
     r"ADDRESS": "../published",
+    r"(?<=--port )\d+": "0",  # any free one, because several tests run at once
 }
 """The words that readers replace or add, and their values here."""
 LONG = re.compile(r"lab test(?!.* --(out|help))|pytest| --web| --follow")
