@@ -17,15 +17,17 @@ from labs.runner.options import TestOptions
 from labs.support import disk_space, run_pruning
 from labs.support.disk_space import DiskFull
 from labs.support.paths import runs_folder
+from labs.support.run_folders import check_writable
 
 PRUNE_INTERVAL: Final = 10.0
 """Seconds between two checks whether old runs have to make room for the current one."""
 
 
 def check_space(options: TestOptions) -> None:
-    """Raise `DiskFull` if there is no space for a run, even after pruning. `lab grade` checks this by itself."""
-    if options.is_grading:
+    """Raise `BadUsage` if a run cannot be saved, and `DiskFull` if there is no space for it even after pruning."""
+    if options.is_grading:  # `lab grade` checks this by itself
         return
+    check_writable(options.out or runs_folder())
     try:
         disk_space.check(options.out or runs_folder())
     except DiskFull:

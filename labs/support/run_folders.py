@@ -40,11 +40,21 @@ class Run(NamedTuple):
             self.folder.mkdir(parents=True)
         except FileExistsError:
             return
+        except OSError:
+            check_writable(self.folder)
+            raise
         if self.prunable:
             # The descriptor stays open. The system ends its lock when this process ends, even if it is killed.
             lock(open_lock(self.folder / MARKER_FILE), fcntl.LOCK_SH)
             _link_latest(self.folder)
             prune(self.folder.parent)
+
+
+def check_writable(folder: Path) -> None:
+    """Raise `BadUsage` if the user cannot make files in this folder, which need not exist yet."""
+    existing = next(each for each in (folder, *folder.absolute().parents) if os.path.exists(each))
+    if not os.access(existing, os.W_OK):
+        raise BadUsage(f"cannot write in {existing}. Work in a folder of your own, or name one with --out")
 
 
 def _link_latest(run: Path) -> None:

@@ -8,10 +8,10 @@ from unittest.mock import Mock
 import pytest
 
 from labs.course import inherited_course
-from labs.runner.disk_plugin import FullDiskPlugin
+from labs.runner.disk_plugin import FullDiskPlugin, check_space
 from labs.runner.options import TestOptions as Options
 from labs.support import disk_space
-from labs.support.exit_status import EXIT_INCONCLUSIVE
+from labs.support.exit_status import EXIT_INCONCLUSIVE, BadUsage
 from tests.commands import ROOT, lab
 
 QUOTA = """
@@ -75,6 +75,12 @@ def test_only_a_failure_that_the_disk_may_have_caused_stops_the_run(
     plugin.pytest_runtest_logreport(Mock(lab={"world": world, "status": "failed"}, longreprtext=message))
     assert stop.called == stops
     assert reporter.shows_results != stops
+
+
+def test_a_folder_of_another_user_is_refused(monkeypatch, tmp_path):
+    monkeypatch.setattr(os, "access", lambda *_: False)
+    with pytest.raises(BadUsage, match=f"cannot write in .*{tmp_path.name}"):
+        check_space(Options(course=inherited_course(), out=tmp_path / "run"))
 
 
 def test_a_full_folder_for_temporary_files_is_named(monkeypatch, tmp_path):
