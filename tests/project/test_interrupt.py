@@ -21,8 +21,8 @@ sys.meta_path.insert(0, Finder())
 """
 IN_A_WORKER = """
 import os, signal, sys
-if "-c" in sys.orig_argv:
-    os.killpg(0, signal.SIGINT)
+if "viewservice" in sys.orig_argv:
+    os.register_at_fork(after_in_child=lambda: os.killpg(0, signal.SIGINT))
 """
 IN_PYTEST = """
 import contextlib, os, signal
