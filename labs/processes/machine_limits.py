@@ -116,7 +116,9 @@ def reached_by_harness(output: str, language: str = "python") -> Limit | None:
     for limit in limits(language):
         # Our processes add up the CPU time of many tests, so no limit is high enough for all runs.
         is_out_of_time = limit.resource == "CPU time" and re.search(_OUT_OF_CPU_TIME, output)
-        if is_out_of_time or (limit.is_too_low and limit.resource != "processes"):
+        # Nor can we say how much memory the compilers of all running builds need. This is how Go reports their death.
+        is_out_of_memory = limit.resource == "memory" and "signal: killed" in output
+        if is_out_of_time or is_out_of_memory or (limit.is_too_low and limit.resource != "processes"):
             low.append(limit)
     return _first_with_sign(low, [output])
 

@@ -11,7 +11,10 @@ import pytest
 from toy_lab.messages import Echo
 
 from labs import doctor
+from labs.building import Build, BuildFailed
+from labs.building.source_copy import SourceFiles
 from labs.cluster import ServerStopped
+from labs.course.submission import SubmissionCommand
 from labs.processes import available_resources, control_groups, machine_limits
 from labs.processes.available_resources import ProcessLimit
 from labs.support import disk_space, soft_limits
@@ -77,6 +80,22 @@ def test_the_output_of_a_failed_program_is_found_behind_another_error(machine):
     error = ValueError("it does not run")
     error.__context__ = subprocess.CalledProcessError(2, "go", stderr=GO_HAS_NO_THREAD.encode())
     assert "pids.max is 20" in machine_limits.explain(error)
+
+
+@pytest.mark.parametrize(
+    ("limits", "sign", "named"),
+    [
+        ({"processes": room_for(900)}, GO_HAS_NO_THREAD, "ulimit -u is 1000"),
+        ({"memory": 999 * MIB}, "compile: signal: killed", "memory.max is 999 MiB"),
+    ],
+)
+def test_a_limit_is_found_in_the_lines_of_a_build_that_the_user_does_not_see(machine, tmp_path, limits, sign, named):
+    machine(**limits)
+    build = Build(SubmissionCommand(("./server",), tmp_path), ("go", "build"), {}, SourceFiles({}), "")
+    with pytest.raises(BuildFailed) as raised:
+        build.check(tmp_path, 2, f"{sign}\n" + "a package\n" * 5 + "fatal error: stop\n" + "a frame\n" * 100)
+    assert sign not in str(raised.value)
+    assert named in machine_limits.explain(raised.value, "go")
 
 
 @pytest.mark.parametrize(("free", "cores"), [(500, "2"), (50_000, None)])
