@@ -6,6 +6,7 @@ import os
 import resource
 import signal
 import sys
+import time
 
 from labs.support.clean_environment import drop_tool_variables
 
@@ -83,6 +84,9 @@ def _report_end_of_cpu_time() -> None:
         os._exit(EXIT_INCONCLUSIVE)
 
     signal.signal(signal.SIGXCPU, end)
+    if limit.value <= 1:  # no soft limit fits below it, so use a timer
+        signal.signal(signal.SIGPROF, end)
+        signal.setitimer(signal.ITIMER_PROF, max(0.01, 0.9 - time.process_time()))
 
 
 def is_interruption(error: BaseException | None) -> bool:

@@ -244,6 +244,7 @@ def lab_under(limit, value, *words):
         (resource.RLIMIT_FSIZE, 0, "-n 0", "ulimit -f is 0 KiB"),
         (resource.RLIMIT_CPU, 3, "--world sim -n 1 --seeds 100000", "ulimit -t is 3 s"),
         (resource.RLIMIT_CPU, 3, "--world sim -n 1 --for 5m", "ulimit -t is 3 s"),
+        (resource.RLIMIT_CPU, 1, "-n 0 --repeat 1000", "ulimit -t is 1 s"),
         pytest.param(
             resource.RLIMIT_AS,
             40 * MIB,
