@@ -31,9 +31,12 @@ MAX_SERVERS: Final = 40
 """The largest tests have this many servers and clerks."""
 HARNESS_THREADS: Final = 4 + min(32, (os.cpu_count() or 1) + 4)
 """The threads that the harness and its fork server start for one test. The sandbox also uses asyncio's thread pool."""
-SERVER_THREADS: Final = {"python": 1, "go": 10}
+SERVER_THREADS: Final = {"python": 2, "go": 10}
 OTHER_SERVER_THREADS: Final = 30
-"""The threads of one server, by its language. The number for other languages is an estimate for Java."""
+"""The threads of one server, by its language, with the one that makes its connections in the sandbox.
+
+The number for other languages is an estimate for Java.
+"""
 AMPLE_PROCESSES: Final = 4096
 """If this many more processes may start, only a fork bomb reaches the limit."""
 M_ARENA_MAX: Final = -8

@@ -1,6 +1,7 @@
 """One run of a graded test in real processes: start the cluster, run the test, judge it, and stop the cluster."""
 
 import asyncio
+from collections import deque
 from collections.abc import Iterator
 from contextlib import suppress
 from itertools import chain
@@ -53,7 +54,9 @@ class ProcessRun:
         self._folder = folder
         self._failure = failure
         self._load_monitor = launcher.watch(cluster)
-        self._lacked_memory = asyncio.Event()
+        self._lacked_memory = False
+        self._own_errors = deque[str](maxlen=MAX_TASK_ERRORS)
+        """In the sandbox, the latest errors of the harness's own tasks that may show a limit of the machine."""
         self._is_disk_full = False
         self._file_limit: Limit | None = None
         """The limit for open files, if the harness was close to it when the test failed."""
@@ -66,7 +69,7 @@ class ProcessRun:
         """Run the test with this time limit in seconds, and return its status."""
         if not self._launcher.is_trusted:
             # Untrusted servers can make many of our tasks fail, and pytest would save each printed error in a file.
-            _silence_task_errors(self._lacked_memory)
+            asyncio.get_running_loop().set_exception_handler(self._note_task_error)
         try:
             async with self._cluster:
                 self._load_monitor.start()
@@ -92,6 +95,13 @@ class ProcessRun:
             return self._failed(error) if status == "failed" else self._crashed(error)
         return "passed"
 
+    def _note_task_error(self, _loop: object, context: dict[str, object]) -> None:
+        """Remember, but do not print, the error of a task that nobody waits for."""
+        error = context.get("exception")
+        self._lacked_memory |= isinstance(error, MemoryError)
+        if isinstance(error, RuntimeError | OSError) and not isinstance(error, ConnectionError):
+            self._own_errors.append(repr(error))
+
     def _stop_measuring(self) -> None:
         self._load_monitor.stop()
         self._cluster.stop_recording()
@@ -114,7 +124,7 @@ class ProcessRun:
         await cluster.check_resources()
         cluster.stop_recording()
         await cluster.close()  # stop the servers, because the harness cannot watch them while `judge` runs
-        if self._lacked_memory.is_set():  # the task that ran out of memory may have been about to cause a fault
+        if self._lacked_memory:  # the task that ran out of memory may have been about to cause a fault
             raise MemoryError("the harness ran out of memory during this test")
         judge(cluster)
 
@@ -171,7 +181,7 @@ class ProcessRun:
         # An assertion may quote a server. All other errors come from the harness itself.
         own_errors = [repr(each) for each in machine_limits.chain_of(error) if not isinstance(each, AssertionError)]
         limit = (
-            machine_limits.reached_by_harness("\n".join(own_errors), cluster.language)
+            machine_limits.reached_by_harness("\n".join([*own_errors, *self._own_errors]), cluster.language)
             or machine_limits.reached_by_servers(self._output(error), cluster.language, len(cluster.names))
             or self._file_limit
         )
@@ -186,8 +196,8 @@ class ProcessRun:
         return not self._cluster.rules.check and linearizability.check(self._cluster.history).ok is False
 
     def _output(self, error: Exception) -> Iterator[str]:
-        """Return the error's text and the logs, which are read only when they are needed."""
-        return chain([machine_limits.text_of(error)], map(self._cluster.log, self._cluster.names))
+        """Return the texts of all errors, and the logs, which are read only when they are needed."""
+        return chain([machine_limits.text_of(error)], self._own_errors, map(self._cluster.log, self._cluster.names))
 
     def _failed(self, error: Exception) -> Status:
         """Add the last details to the failure. Return "failed", or "inconclusive" if a busy machine may be to blame."""
@@ -222,17 +232,9 @@ def _always_counts(error: Exception) -> bool:
     return isinstance(error, NotLinearizable | ForbiddenReply | ServerStopped | PackageNotImported)
 
 
-def _silence_task_errors(lacked_memory: asyncio.Event | None = None) -> None:
-    """Do not print the errors of tasks that nobody waits for. After the test, for example, they no longer matter.
-
-    If such an error is a `MemoryError`, set `lacked_memory`.
-    """
-
-    def note(_: object, context: dict[str, object]) -> None:
-        if lacked_memory is not None and isinstance(context.get("exception"), MemoryError):
-            lacked_memory.set()
-
-    asyncio.get_running_loop().set_exception_handler(note)
+def _silence_task_errors() -> None:
+    """Do not print the errors of tasks that nobody waits for. After the test, they no longer matter."""
+    asyncio.get_running_loop().set_exception_handler(lambda *_: None)
 
 
 def _task_errors(snapshots: dict[str, Snapshot]) -> str:

@@ -112,12 +112,21 @@ class ConnectionBroker:
             if pending_call is None:
                 return
             if self._free_slots.acquire(blocking=False):
-                # `threading.Thread.start` would block the event loop until the new thread runs. This call does not.
-                _thread.start_new_thread(self._perform, (os.dup(self._listener), pending_call))
+                self._start_thread(pending_call)
             else:
                 seccomp.answer(self._listener, pending_call, errno.EAGAIN)
         elif events:  # the server has ended
             self.close()
+
+    def _start_thread(self, pending_call: seccomp.PendingSystemCall) -> None:
+        with contextlib.ExitStack() as on_error:  # without an answer, the server would wait forever
+            on_error.callback(seccomp.answer, self._listener, pending_call, errno.EAGAIN)
+            on_error.callback(self._free_slots.release)
+            listener = os.dup(self._listener)
+            on_error.callback(os.close, listener)
+            # `threading.Thread.start` would block the event loop until the new thread runs. This call does not.
+            _thread.start_new_thread(self._perform, (listener, pending_call))
+            on_error.pop_all()
 
     def _perform(self, listener: int, pending_call: seccomp.PendingSystemCall) -> None:
         try:

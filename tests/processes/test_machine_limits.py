@@ -1,5 +1,6 @@
 """Test that a limit of the machine is named instead of blaming the solution, and that it excuses no leak."""
 
+import asyncio
 import errno
 import os
 import resource
@@ -129,7 +130,7 @@ def test_soft_limits_are_raised_only_as_far_as_needed(monkeypatch, kind, before,
 def test_the_doctor_names_each_low_limit_with_the_value_that_is_needed(machine):
     machine(processes=room_for(20), nofile=256, fsize=1024 * MIB)
     processes, files, file_size = checks = doctor._limits()
-    assert "need 150, or 510 with a solution in Go" in processes.consequence
+    assert "need 190, or 510 with a solution in Go" in processes.consequence
     assert (files.found, files.consequence.partition(":")[0]) == ("ulimit -n is 256", "the tests need 1024")
     assert file_size.ok
     assert doctor.conclusion(checks).endswith(": processes, open files")
@@ -191,6 +192,20 @@ def test_a_test_is_repeated_only_if_that_can_help(bench, machine, limits, error,
 def test_a_test_passes_if_there_is_room_when_it_runs_alone(bench, machine):  # noqa: F811
     machine(processes=room_for(3))
     assert bench.run(Raises(ServerStopped(NO_THREAD), times=1).test).status == "passed"
+
+
+@pytest.mark.slow
+def test_a_limit_is_noticed_if_only_a_callback_of_the_harness_reaches_it(bench, machine):  # noqa: F811
+    def connect_for_server():
+        raise RuntimeError("can't start new thread")
+
+    async def test(cluster):
+        asyncio.get_running_loop().call_soon(connect_for_server)
+        await asyncio.sleep(0)
+        raise AssertionError("no answer")
+
+    machine(processes=room_for(3))
+    assert bench.run(test, sandbox=True).failure.cause == "machine limit"
 
 
 @pytest.mark.slow
