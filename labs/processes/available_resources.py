@@ -21,8 +21,10 @@ TEST_MEMORY: Final = 250 * 2**20
 """Memory for one running test with its servers, in bytes. Most tests need half of it."""
 HARNESS_MEMORY: Final = 100 * 2**20
 """Memory for the rest of the harness, in bytes."""
-TEST_PROCESSES: Final = 40
-"""The processes and threads of one running test, with its servers."""
+TEST_PROCESSES: Final = 60
+"""The processes and threads of a large test, with its servers in Python."""
+THREADED_TEST_PROCESSES: Final = 300
+"""The same with servers in another language. In Go, each has about seven threads."""
 
 
 class ProcessLimit(NamedTuple):
@@ -65,11 +67,11 @@ def process_limit() -> ProcessLimit | None:
     return min(limits, key=lambda limit: limit.free, default=None)
 
 
-def max_parallel_tests(per_core: int) -> int:
-    """Return how many tests to run at the same time, if each core can run `per_core` tests."""
+def max_parallel_tests(per_core: int, processes: int = TEST_PROCESSES) -> int:
+    """Return how many tests to run at the same time, if each core can run `per_core`, and each has these processes."""
     fitting = [per_core * cores(), (memory() - HARNESS_MEMORY) // TEST_MEMORY]
     if limit := process_limit():
-        fitting.append(limit.free // TEST_PROCESSES)
+        fitting.append(limit.free // processes)
     return max(1, round(min(fitting)))
 
 

@@ -38,13 +38,15 @@ RAMP_UP_SECONDS: Final = 16.0
 class SpareCapacity:
     """Admits extra tests."""
 
-    def __init__(self, pace_file: int | None = None) -> None:
-        """`pace_file` is the descriptor of a file that several processes share, so that they take turns.
+    def __init__(self, pace_file: int | None = None, processes: int = TEST_PROCESSES) -> None:
+        """A test may need this many `processes`.
 
-        The file is empty. Its time of modification says when one of them has last taken a turn.
+        `pace_file` is the descriptor of a file that several processes share, so that they take turns. It is empty.
+        Its time of modification says when one of them has last taken a turn.
         """
         self.max_tests = round(MAX_TESTS_PER_CORE * available_resources.cores())
-        self._pause = RAMP_UP_SECONDS / available_resources.max_parallel_tests(MAX_TESTS_PER_CORE)
+        self._pause = RAMP_UP_SECONDS / available_resources.max_parallel_tests(MAX_TESTS_PER_CORE, processes)
+        self._processes = processes
         self._pace_file = pace_file
         self._last_turn = 0.0
         self._meter = IdleMeter()
@@ -52,7 +54,7 @@ class SpareCapacity:
     def admits_test(self) -> bool:
         """Whether an extra test may start now. Call this several times a second while tests are waiting."""
         has_idle_cores = self._meter.idle_cores() >= MIN_IDLE_FRACTION * available_resources.cores()
-        return has_idle_cores and self._take_turn() and has_reserve()
+        return has_idle_cores and self._take_turn() and has_reserve(self._processes)
 
     def _take_turn(self) -> bool:
         """Return False if the last turn was too recent. If two processes ask at once, both may get one: no harm."""
@@ -65,12 +67,12 @@ class SpareCapacity:
         return True
 
 
-def has_reserve() -> bool:
-    """Whether the reserves of memory and processes would still be free if one more test ran."""
+def has_reserve(processes: int) -> bool:
+    """Whether the reserves of memory and processes would still be free if one more test ran, with these processes."""
     if available_resources.free_memory() - TEST_MEMORY < RESERVE_FRACTION * available_resources.memory():
         return False
-    processes = available_resources.process_limit()
-    return processes is None or processes.free - TEST_PROCESSES >= RESERVE_FRACTION * processes.limit
+    allowed = available_resources.process_limit()
+    return allowed is None or allowed.free - processes >= RESERVE_FRACTION * allowed.limit
 
 
 class IdleMeter:

@@ -161,7 +161,8 @@ class ProcessRunner:
                     failure.message = "the test was not started, because the machine had no free ports."
                 else:
                     LOAD_THROTTLE.wait()
-                    status = self._once(item, seed, run_folder, failure, self._records_all(item), is_first=tried == 0)
+                    shares_machine = tried == 0 or self.options.is_grading  # our lock does not stop other submissions
+                    status = self._once(item, seed, run_folder, failure, self._records_all(item), shares_machine)
             tried += 1
             if failure.cause == "machine limit":
                 if tried > 1 or not machine_limits.is_shared(failure.message):
@@ -216,11 +217,11 @@ class ProcessRunner:
         return failure
 
     def _once(
-        self, item: GradedItem, seed: int, folder: Path, failure: Failure, tap_all: bool, is_first: bool = False
+        self, item: GradedItem, seed: int, folder: Path, failure: Failure, tap_all: bool, shares_machine: bool = False
     ) -> Status:
         """Run the test once. Its files count towards `Launcher.max_kept_bytes`, even after an exception."""
         try:
-            return run(self._run_in_cluster(item, seed, folder, failure, tap_all, is_first))
+            return run(self._run_in_cluster(item, seed, folder, failure, tap_all, shares_machine))
         except Exception as error:
             if not (limit := machine_limits.explain(error)):
                 raise
@@ -233,7 +234,7 @@ class ProcessRunner:
             self._keep_if_there_is_room(folder)
 
     async def _run_in_cluster(
-        self, item: GradedItem, seed: int, folder: Path, failure: Failure, tap_all: bool, is_first: bool
+        self, item: GradedItem, seed: int, folder: Path, failure: Failure, tap_all: bool, shares_machine: bool
     ) -> Status:
         """Run the test in a new cluster, and record it. If it does not pass, write the reason into `failure`."""
         package = item.suite.package
@@ -251,7 +252,7 @@ class ProcessRunner:
         cluster.language = program.language
         limit = item.grade.within * self.options.patience
         try:
-            process_run = ProcessRun(item, cluster, self._launcher, folder, failure, is_first)
+            process_run = ProcessRun(item, cluster, self._launcher, folder, failure, shares_machine)
             status = await process_run.run(limit)
             if status == "inconclusive" and (cluster.not_loaded or failure.cause == "machine limit"):
                 fork_server.reset()  # the machine may have kept it from starting properly

@@ -44,10 +44,10 @@ class ProcessRun:
         launcher: Launcher,
         folder: Path,
         failure: Failure,
-        is_first: bool = False,
+        shares_machine: bool = False,
     ) -> None:
-        """`is_first` is true for a test's first run. If that is inconclusive, the test runs again, and then alone."""
-        self._is_first = is_first
+        """`shares_machine` says whether other tests may be running, and may use up a limit of the machine."""
+        self._shares_machine = shares_machine
         self._item = item
         self._cluster = cluster
         self._launcher = launcher
@@ -165,10 +165,12 @@ class ProcessRun:
                 failure.message = f"{type(error).__name__}: {error}"
             failure.blame_limit(message)
             return True
-        if not self._is_first or self._ignores_limits(error):
+        if not self._shares_machine or self._ignores_limits(error):
             return False
         # A solution that leaks threads looks the same. A run without other tests beside it will show the difference.
-        return machine_limits.reached_together(self._output(error)) is not None
+        if limit := machine_limits.reached_together(self._output(error)):
+            self.advice = f"Unless the servers leak threads, {limit.message()}"
+        return limit is not None
 
     def _limit_to_blame(self, error: Exception) -> str:
         """Return a message about the limit of the machine that has made the test fail, or ""."""

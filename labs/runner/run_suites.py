@@ -16,6 +16,7 @@ from labs.course.manifest import Suite
 from labs.course.submission import CONFIG_FILE as LAB_TOML
 from labs.course.submission import check_given_files, check_runnable, commands, module_path, packages, unused_changes
 from labs.processes import available_resources
+from labs.processes.available_resources import TEST_PROCESSES, TESTS_PER_CORE, THREADED_TEST_PROCESSES
 from labs.processes.spare_capacity import PACE_VARIABLE, SpareCapacity
 from labs.runner.course_overrides import load_course
 from labs.runner.discovery import warn_once
@@ -276,7 +277,7 @@ def _workers(options: TestOptions, tests: int) -> _WorkerCounts:
         return _WorkerCounts(tests=0, seeds=options.sim_workers)
     workers = options.workers
     if workers is None:
-        wanted = min(tests, available_resources.max_parallel_tests(available_resources.TESTS_PER_CORE))
+        wanted = min(tests, available_resources.max_parallel_tests(TESTS_PER_CORE, _processes(options)))
         workers = wanted if wanted > 1 else 0
     if options.world != "both":
         return _WorkerCounts(tests=workers, seeds=1)
@@ -284,11 +285,17 @@ def _workers(options: TestOptions, tests: int) -> _WorkerCounts:
     return _WorkerCounts(tests=workers, seeds=max(1, cores_per_worker))
 
 
+def _processes(options: TestOptions) -> int:
+    """Return how many processes and threads a test of the submission may need."""
+    is_python = not (options.submission and commands(options.course, options.submission))
+    return TEST_PROCESSES if is_python else THREADED_TEST_PROCESSES
+
+
 def _spare_capacity(options: TestOptions) -> SpareCapacity | None:
     """Return what admits extra tests, or None if the user has chosen their number, or waits for the first failure."""
     if pace_file := os.environ.pop(PACE_VARIABLE, None):  # `lab grade` has chosen -n, as the least number
-        return SpareCapacity(int(pace_file))
-    return SpareCapacity() if options.workers is None and not options.first else None
+        return SpareCapacity(int(pace_file), _processes(options))
+    return SpareCapacity(None, _processes(options)) if options.workers is None and not options.first else None
 
 
 def _arguments(options: TestOptions, items: list[GradedItem], workers: _WorkerCounts) -> list[str]:

@@ -38,6 +38,14 @@ def test_the_cores_of_this_machine_do_not_choose_the_workers_on_a_cluster(monkey
     assert GradingResources(cluster="tcp://main:8786", workers=workers).parallelism(2, 100).workers == expected
 
 
+@pytest.mark.parametrize(("processes", "expected"), [(60, (12, 1)), (300, (3, 1))], ids=["Python", "Go"])
+def test_all_submissions_together_keep_the_limit_for_processes(monkeypatch, processes, expected):
+    monkeypatch.setattr(available_resources, "cores", lambda: 2)
+    monkeypatch.setattr(available_resources, "memory", lambda: 2**40)
+    monkeypatch.setattr(available_resources, "process_limit", lambda: available_resources.ProcessLimit("", 1024, 24))
+    assert GradingResources().parallelism(100, 108, processes) == expected
+
+
 def test_submissions_run_in_parallel_before_tests_do(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(available_resources, "cores", lambda: 4)
     monkeypatch.setattr(available_resources, "memory", lambda: 2**40)

@@ -189,6 +189,14 @@ def test_a_test_is_repeated_only_if_that_can_help(bench, machine, limits, error,
 
 
 @pytest.mark.slow
+def test_in_grading_other_submissions_may_take_the_processes_again(bench, machine, tmp_path):  # noqa: F811
+    machine(processes=room_for(500))
+    report = bench.run(Raises(ServerStopped(NO_THREAD)).test, builds=tmp_path)
+    assert report.status == "inconclusive"
+    assert soft_limits.PREFIX in report.failure.message
+
+
+@pytest.mark.slow
 def test_a_test_passes_if_there_is_room_when_it_runs_alone(bench, machine):  # noqa: F811
     machine(processes=room_for(3))
     assert bench.run(Raises(ServerStopped(NO_THREAD), times=1).test).status == "passed"

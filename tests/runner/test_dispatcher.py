@@ -127,7 +127,7 @@ def test_a_grading_job_adds_workers_unless_staff_have_chosen_their_number(tmp_pa
     with (tmp_path / "test_them.py").open("a") as file:  # the job's `lab test` imports this file before any test starts
         file.write("from labs.processes import spare_capacity\n")
         file.write("spare_capacity.IdleMeter.idle_cores = lambda self: 1000\n")
-        file.write("spare_capacity.has_reserve = lambda: True\n")
+        file.write("spare_capacity.has_reserve = lambda processes: True\n")
     (tmp_path / "work/lab1_pbservice").mkdir(parents=True)
     (tmp_path / "work/lab1_pbservice/__init__.py").touch()
     (tmp_path / "work/lab1_pbservice/roles.py").write_text("ROLES = {}\n")

@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 from labs.grade.ledger.grades import Grade
 from labs.processes import available_resources
-from labs.processes.available_resources import TESTS_PER_CORE, max_parallel_tests
+from labs.processes.available_resources import TEST_PROCESSES, TESTS_PER_CORE, max_parallel_tests
 
 SUBMISSIONS_PER_CORE: Final = 6
 """Grade up to this many submissions at the same time on each core."""
@@ -33,7 +33,11 @@ class Parallelism(NamedTuple):
 
 
 def choose_parallelism(
-    submissions: int, at_once: int | None, workers: int | None, seconds_per_test: float = math.inf
+    submissions: int,
+    at_once: int | None,
+    workers: int | None,
+    seconds_per_test: float = math.inf,
+    processes: int = TEST_PROCESSES,
 ) -> Parallelism:
     """Decide how many submissions and tests run at the same time, unless the user chose that.
 
@@ -42,10 +46,12 @@ def choose_parallelism(
 
     `seconds_per_test` is a submission's time limit, divided by its number of tests. The more submissions share the
     cores, the longer each one takes. So there are only as many slots as can keep this limit.
+
+    A test may need this many `processes`.
     """
-    tests = max_parallel_tests(TESTS_PER_CORE)
+    tests = max_parallel_tests(TESTS_PER_CORE, processes)
     if at_once is None:
-        at_once = max_parallel_tests(SUBMISSIONS_PER_CORE) if workers is None else tests // workers
+        at_once = max_parallel_tests(SUBMISSIONS_PER_CORE, processes) if workers is None else tests // workers
         max_slots = max(1, available_resources.cores() * seconds_per_test / (TIME_SAFETY_FACTOR * CPU_SECONDS_PER_TEST))
         if workers is None and max_slots < tests:  # four slots with two workers use the cores better than five with one
             max_slots = tests // math.ceil(tests / max_slots)
