@@ -21,10 +21,10 @@ JOB = SimJob("echo_lab", str(SIMULATION / "given.py"), "test_passes", [1], [str(
 
 @pytest.fixture
 def stopped(monkeypatch):
-    """Let the system's clock jump by an hour after its first reading, as it does between Ctrl-Z and `fg`."""
+    """Let the system's clock jump by an hour after each of its first readings, as between Ctrl-Z and `fg`."""
     real, readings = time.monotonic, count()
     monkeypatch.setattr(awake_clock, "_last_reading", real())
-    monkeypatch.setattr(time, "monotonic", lambda: real() + (HOUR if next(readings) else 0))
+    monkeypatch.setattr(time, "monotonic", lambda: real() + HOUR * min(next(readings), 4))
 
 
 def test_short_gaps_count_in_full_and_long_ones_hardly(monkeypatch):
@@ -39,6 +39,13 @@ def test_a_seed_survives_a_stop(stopped):
     with SimWorker() as worker:
         (outcome,) = worker.run(JOB)
     assert outcome.status == "passed", outcome.message
+
+
+def test_a_stop_is_not_part_of_the_time_that_a_seed_has_used(monkeypatch):
+    monkeypatch.setattr(awake_clock, "now", lambda: 5.0)
+    with SimWorker() as worker:
+        (outcome,) = worker.run(JOB)
+    assert outcome.real_seconds == 0
 
 
 def test_a_search_keeps_its_time_during_a_stop(stopped):
