@@ -1,5 +1,6 @@
 """The commands that help to find a mistake."""
 
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -152,19 +153,20 @@ def trace(
     from labs.traces.filters import TraceFilter
 
     filters["methods"] = tuple(method.lower() for method in filters["methods"])
+    record = partial(record_deferred_traces, course=course)
     options = trace_command.TraceOptions(
-        place, TraceFilter(**filters), follow, causes, effects, shiviz, perfetto, course, record_deferred_traces
+        place, TraceFilter(**filters), follow, causes, effects, shiviz, perfetto, course, record
     )
     return trace_command.run(options)
 
 
-def record_deferred_traces(place: Path) -> None:
+def record_deferred_traces(place: Path, course: Course) -> None:
     """Record the traces that `lab test` has deferred. Most runs have none, and need not import the simulation."""
     from labs.debugger import deferred_traces
     from labs.support.run_pruning import forget_usage
 
     try:
-        deferred_traces.record(place)
+        deferred_traces.record(place, course)
     finally:
         forget_usage(place)
 

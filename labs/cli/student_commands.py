@@ -1,6 +1,7 @@
 """The commands that students use every day."""
 
 import shlex
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -104,7 +105,7 @@ def show(course: Course, run: str, opens: bool) -> int:
     from labs.support.run_pruning import forget_usage
 
     try:
-        return show_command.show(run, opens, course, record_deferred_traces)
+        return show_command.show(run, opens, course, partial(record_deferred_traces, course=course))
     finally:
         forget_usage(Path(run))  # a report may be deep inside the folder of a run
 

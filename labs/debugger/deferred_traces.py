@@ -17,7 +17,7 @@ import msgspec
 from msgspec.structs import replace
 from rich.console import Console
 
-from labs.course import Course, activate_course, inherited_course
+from labs.course import Course, activate_course
 from labs.debugger.schedule_files import job_of
 from labs.runner.code_versions import CodeVersions
 from labs.runner.failure_artifacts import failure_of, header_of_simulation, save_artifacts
@@ -51,13 +51,13 @@ class _Recording(NamedTuple):
     job: SimJob
 
 
-def record(place: Path) -> None:
+def record(place: Path, course: Course) -> None:
     """Record the deferred traces in a folder, the most important first. Ctrl-C skips the rest.
 
     If one cannot be recorded, say why on standard error. Raise `BadUsage` instead if `place` then has no trace at all.
     """
     console = Console(stderr=True, highlight=False, markup=False, soft_wrap=True)
-    recorder = _TraceRecorder()
+    recorder = _TraceRecorder(course)
     try:
         with interruptible(), console.status("recording traces (Ctrl-C skips this)") as status:
             recordings = list(recorder.prepare(deferred.folders_in(place, with_recorded=True)))
@@ -96,12 +96,13 @@ def _cost(saved: DeferredTrace) -> int:
 class _TraceRecorder:
     """Records some deferred traces, and collects the reasons why others cannot be recorded."""
 
-    def __init__(self) -> None:
+    def __init__(self, course: Course) -> None:
         self.problems: defaultdict[str, list[str]] = defaultdict(list)
         """For each reason, the replay commands of the failures that have no trace because of it."""
         self.left_out = 0
         """The number of deferred traces beyond `MAX_TOTAL_STEPS`."""
-        self._course = inherited_course()
+        self._course = course
+        """The course of a run that has named none."""
         self._versions: dict[tuple[str, str], CodeVersions] = {}
 
     def prepare(self, folders: Iterable[Path]) -> Iterator[_Recording]:

@@ -6,6 +6,7 @@ from functools import partial
 
 import pytest
 
+from labs.course import inherited_course
 from labs.debugger import deferred_traces
 from labs.report.collect_results import gather
 from labs.scoring.results import ATTEMPTS_FILE, failures_in_order, read_attempts
@@ -148,12 +149,12 @@ def test_a_run_that_cannot_be_repeated_is_refused(run, change, reason):
     file = folder / deferred.FILE
     file.write_text(json.dumps(json.loads(file.read_text()) | change))
     with pytest.raises(BadUsage, match=reason):
-        deferred_traces.record(folder)
+        deferred_traces.record(folder, inherited_course())
 
 
 def test_no_more_is_recorded_than_a_report_holds_however_often_it_is_shown(run, monkeypatch):
     monkeypatch.setattr(deferred_traces, "MAX_TOTAL_STEPS", 1)
     for _ in range(2):
-        deferred_traces.record(run)
+        deferred_traces.record(run, inherited_course())
         assert traced(run)[:2] == [True, True]
         assert sum(traced(run)) == 2
