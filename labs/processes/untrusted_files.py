@@ -4,12 +4,13 @@ For example, a symbolic link can lead to the harness's own files, opening a pipe
 endless.
 """
 
-import errno
 import os
 import secrets
 import stat
 from pathlib import Path
 from typing import Final
+
+from labs.support.disk_space import DISK_FULL_ERRNOS
 
 _SAFE_FLAGS: Final = os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
 """With these flags, `open` does not follow a link, and does not wait at a pipe."""
@@ -57,7 +58,7 @@ def write(path: Path, text: str) -> None:
             file.write(text.encode())
         os.rename(draft, path.name, src_dir_fd=folder, dst_dir_fd=folder)
     except OSError as error:
-        if error.errno == errno.ENOSPC:  # another submission may have filled the disk
+        if error.errno in DISK_FULL_ERRNOS:  # another submission may have filled the disk
             raise
         raise TamperedFile(f"cannot write {path}, in a folder that a server can change: {error}") from None
     finally:

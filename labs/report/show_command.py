@@ -3,6 +3,7 @@
 import os
 import webbrowser
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from tempfile import mkdtemp
 from typing import Final
@@ -58,6 +59,8 @@ def write(file: Path, run: ReportedRun, course: Course | None = None) -> Path:
             }
             saved_diagrams.write(file.parent, diagrams)
     except OSError as error:
+        with suppress(OSError):
+            file.unlink()  # the next `lab show` would take a part of a report for a finished one
         raise BadUsage(f"cannot write the report: {error}") from None
     return file
 

@@ -388,14 +388,18 @@ def test_the_folders_of_all_calls_are_secret(tmp_path: Path) -> None:
     assert secret >= {tmp_path / "first", tmp_path / "second"}
 
 
-def test_public_tests_do_not_run_again_if_a_hidden_test_has_a_later_date(tmp_path: Path) -> None:
-    """They would run beside the hidden tests, and could show the student what these do."""
+@pytest.mark.parametrize(("text", "seconds", "is_continued"), [("", 3600, True), ("changed = 1", -3600, False)])
+def test_the_text_of_hidden_tests_decides_whether_a_run_is_continued(tmp_path, text, seconds, is_continued):
+    """Their dates do not. Public tests that ran again beside the hidden ones could show the student what these do."""
     (hidden := tmp_path / "test_hidden.py").touch()
-    os.utime(hidden, (now() + 3600, now() + 3600))
     test = Attempt(f"{hidden}::test_x", "", "A", "viewservice", "lab1", "process", 1)
     grader = new_grader(tmp_path, [test])
-    grader._journal.add(GradingStarted("eve", "digest", "public", now(), version(inherited_course())))
-    assert grader._earlier_runs("eve", "digest") == [tmp_path / "public"]
+    started = GradingStarted("eve", "digest", "public", now(), version(inherited_course()), grader._hidden_digest)
+    hidden.write_text(text)
+    os.utime(hidden, (now() + seconds, now() + seconds))
+    later = new_grader(tmp_path, [test])
+    later._journal.add(started)
+    assert later._earlier_runs("eve", "digest") == ([tmp_path / "public"] if is_continued else [])
 
 
 def test_temporary_files_and_a_second_installation_of_the_reference_are_secret(

@@ -1,5 +1,6 @@
 """Test `lab show`, and the report that `lab test` writes after a failure."""
 
+import errno
 import re
 import shutil
 import subprocess
@@ -11,8 +12,10 @@ from typing import Final
 import pytest
 
 from labs.course import inherited_course, mistakes
+from labs.report import show_command
 from labs.report.collect_results import gather
 from labs.runner.selection import select_one
+from labs.support.exit_status import BadUsage
 from labs.traces import events
 from labs.traces.events import Event, UnreadableTrace
 from tests import commands
@@ -126,3 +129,14 @@ def test_the_first_and_last_event_of_a_trace_can_be_read(trace: Path, tmp_path: 
         events.header_and_last_event(trace)
     events.write(trace, header, [Event(0.0, "note", text="a\u2028b")])
     assert events.header_and_last_event(trace)[1] == Event(0.0, "note", text="a\u2028b")
+
+
+def test_a_report_that_a_full_disk_has_cut_short_is_not_kept(trace, monkeypatch):
+    def write_half(file, text):
+        file.write_bytes(text[:100].encode())
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    monkeypatch.setattr(Path, "write_text", write_half)
+    with pytest.raises(BadUsage, match="No space left"):
+        show_command.show(str(trace), opens=False)
+    assert not trace.with_suffix(".html").exists()

@@ -587,9 +587,10 @@ async def test_a_server_cannot_restore_a_cut_link(cluster: ConfinedCluster) -> N
     assert (await cluster.call("a", Call("b"))).startswith("failed")
 
 
-def test_a_full_disk_is_not_blamed_on_the_server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("number", [errno.ENOSPC, errno.EDQUOT])
+def test_a_full_disk_is_not_blamed_on_the_server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, number: int) -> None:
     def full(*_: object, **__: object) -> None:
-        raise OSError(errno.ENOSPC, "No space left on device")
+        raise OSError(number, "No space left on device")
 
     with monkeypatch.context() as patch:
         patch.setattr(os, "rename", full)

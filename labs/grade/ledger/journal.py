@@ -60,6 +60,8 @@ class GradingStarted(msgspec.Struct, tag="began", tag_field="event"):
     time: float
     version: str = ""
     """The version of the tests and the harness."""
+    hidden: str = ""
+    """A digest of the hidden tests, or "" if there are none."""
 
 
 class RunsDiscarded(msgspec.Struct, tag="discarded", tag_field="event"):
