@@ -23,8 +23,8 @@ HARNESS_MEMORY: Final = 100 * 2**20
 """Memory for the rest of the harness, in bytes."""
 TEST_PROCESSES: Final = 60
 """The processes and threads of a large test, with its servers in Python."""
-THREADED_TEST_PROCESSES: Final = 300
-"""The same with servers in another language. In Go, each has about seven threads."""
+THREADED_TEST_PROCESSES: Final = 300 if platforms.LINUX else TEST_PROCESSES
+"""The same with servers in another language. In Go, each has about seven threads, which only Linux counts."""
 
 
 class ProcessLimit(NamedTuple):

@@ -19,6 +19,7 @@ from typing import Final
 
 import psutil
 
+from common import platforms
 from labs.processes import available_resources, control_groups
 from labs.support import disk_space, soft_limits
 from labs.support.clean_environment import GO_CORES_VARIABLE
@@ -90,7 +91,7 @@ def _process_limit() -> available_resources.ProcessLimit | None:
 def economize() -> None:
     """Let this process and its children use less of the resources that this machine limits."""
     limit = _process_limit()
-    if limit and limit.free < AMPLE_PROCESSES:
+    if platforms.LINUX and limit and limit.free < AMPLE_PROCESSES:  # only Linux counts threads
         # Go starts a compiler for each core, and each of its programs starts a thread for each core.
         os.environ[GO_CORES_VARIABLE] = "2"
     if soft_limits.limit_of(resource.RLIMIT_AS).value != math.inf:
@@ -133,6 +134,15 @@ def reached_together(output: Iterable[str], language: str = "python") -> Limit |
     """
     shared = [limit for limit in limits(language) if limit.resource == "processes" and limit.free < AMPLE_PROCESSES]
     return _first_with_sign(shared, output)
+
+
+def has_few_processes_left(language: str) -> bool:
+    """Whether the limit for processes is so close that other tests may have reached it a moment ago.
+
+    If it is not, a server's error has another cause. A socket, too, can be "temporarily unavailable".
+    """
+    limit = _process_limit()
+    return limit is not None and limit.free < max(limit.limit / 2, 2 * processes_of_test(language, MAX_SERVERS))
 
 
 def _first_with_sign(candidates: list[Limit], output: Iterable[str]) -> Limit | None:

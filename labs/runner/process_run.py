@@ -167,10 +167,18 @@ class ProcessRun:
             return True
         if not self._shares_machine or self._ignores_limits(error):
             return False
-        # A solution that leaks threads looks the same. A run without other tests beside it will show the difference.
-        if limit := machine_limits.reached_together(self._output(error)):
+        limit = machine_limits.reached_together(self._errors_of_harness(error))
+        if limit is None and machine_limits.has_few_processes_left(self._cluster.language):
+            # A solution that leaks threads looks the same. A run without other tests will show the difference.
+            limit = machine_limits.reached_together(self._output(error))
+        if limit:
             self.advice = f"Unless the servers leak threads, {limit.message()}"
         return limit is not None
+
+    def _errors_of_harness(self, error: Exception) -> list[str]:
+        """Return the texts of the harness's own errors. An assertion is left out, because it may quote a server."""
+        errors = [repr(each) for each in machine_limits.chain_of(error) if not isinstance(each, AssertionError)]
+        return [*errors, *self._own_errors]
 
     def _limit_to_blame(self, error: Exception) -> str:
         """Return a message about the limit of the machine that has made the test fail, or ""."""
@@ -180,10 +188,8 @@ class ProcessRun:
             return machine_limits.DISK_IS_FULL
         if self._ignores_limits(error):
             return ""
-        # An assertion may quote a server. All other errors come from the harness itself.
-        own_errors = [repr(each) for each in machine_limits.chain_of(error) if not isinstance(each, AssertionError)]
         limit = (
-            machine_limits.reached_by_harness("\n".join([*own_errors, *self._own_errors]), cluster.language)
+            machine_limits.reached_by_harness("\n".join(self._errors_of_harness(error)), cluster.language)
             or machine_limits.reached_by_servers(self._output(error), cluster.language, len(cluster.names))
             or self._file_limit
         )

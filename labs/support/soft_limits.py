@@ -66,10 +66,11 @@ class Limit(NamedTuple):
     def advice(self) -> str:
         """What the user can do about this limit."""
         ask = "ask the administrator to raise the limit"
+        fewer = "run fewer tests at once (-n 1, and in grading also --workers 1)"
         if self.resource == "processes":
-            return f"run fewer tests at once (-n 1), end your other programs, or {ask}"
+            return f"{fewer}, end your other programs, or {ask}"
         if self.resource == "memory":
-            return f"run fewer tests at once (-n 1), give the container more memory, or {ask}"
+            return f"{fewer}, give the container more memory, or {ask}"
         return f"if you have set {self.name} yourself, use a new shell without it; otherwise {ask}"
 
     def message(self) -> str:

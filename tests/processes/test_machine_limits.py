@@ -174,7 +174,8 @@ class Raises:
         ({"nofile": 200}, OSError(errno.EMFILE, os.strerror(errno.EMFILE)), "inconclusive", 1),
         ({"processes": room_for(3)}, ServerStopped(NO_THREAD), "inconclusive", 2),
         ({"processes": room_for(3)}, AssertionError("expected 1, got 2"), "failed", 1),
-        ({"processes": room_for(500)}, ServerStopped(NO_THREAD), "failed", 2),  # a leak
+        ({"processes": room_for(95)}, ServerStopped(NO_THREAD), "failed", 2),  # a leak
+        ({"processes": room_for(4000)}, ServerStopped(NO_THREAD), "failed", 1),
         ({"processes": room_for(50_000)}, ServerStopped(NO_THREAD), "failed", 1),
         ({}, OSError(errno.EDQUOT, os.strerror(errno.EDQUOT)), "inconclusive", 2),
     ],
@@ -188,12 +189,14 @@ def test_a_test_is_repeated_only_if_that_can_help(bench, machine, limits, error,
     assert "less busy" not in report.failure.message
 
 
+@pytest.mark.parametrize(("used", "status"), [(3000, "inconclusive"), (300, "failed")])
 @pytest.mark.slow
-def test_in_grading_other_submissions_may_take_the_processes_again(bench, machine, tmp_path):  # noqa: F811
-    machine(processes=room_for(500))
-    report = bench.run(Raises(ServerStopped(NO_THREAD)).test, builds=tmp_path)
-    assert report.status == "inconclusive"
-    assert soft_limits.PREFIX in report.failure.message
+def test_in_grading_other_submissions_may_take_the_processes_again(bench, machine, tmp_path, used, status):  # noqa: F811
+    machine(processes=ProcessLimit("ulimit -u", 4096, used))
+    crash = ServerStopped("BlockingIOError: [Errno 11] Resource temporarily unavailable")
+    report = bench.run(Raises(crash).test, builds=tmp_path)
+    assert report.status == status
+    assert (soft_limits.PREFIX in report.failure.message) == (status == "inconclusive")
 
 
 @pytest.mark.slow
