@@ -1,12 +1,22 @@
 """Decide how many submissions and tests run at the same time, and explain afterwards what limited the speed."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from pathlib import Path
 from typing import Final, NamedTuple
 
+from labs.course import Course
+from labs.course.submission import commands
 from labs.grade.ledger.grades import Grade
 from labs.processes import available_resources
-from labs.processes.available_resources import TEST_PROCESSES, TESTS_PER_CORE, max_parallel_tests
+from labs.processes.available_resources import (
+    TEST_PROCESSES,
+    TESTS_PER_CORE,
+    THREADED_TEST_PROCESSES,
+    max_parallel_tests,
+)
+from labs.support.exit_status import BadUsage
 
 SUBMISSIONS_PER_CORE: Final = 6
 """Grade up to this many submissions at the same time on each core."""
@@ -30,6 +40,15 @@ class Parallelism(NamedTuple):
     """The number of submissions."""
     workers: int
     """The number of tests of each submission. Unless the user chose it, more run while the machine has room."""
+
+
+def processes_of_tests(course: Course, submissions: Iterable[Path]) -> int:
+    """Return how many processes and threads a test of one of these submissions may need."""
+    for folder in submissions:
+        with suppress(BadUsage):  # none of its tests will run, and its grade will show this error
+            if commands(course, folder):
+                return THREADED_TEST_PROCESSES
+    return TEST_PROCESSES
 
 
 def choose_parallelism(

@@ -30,7 +30,7 @@ from labs.course.manifest import MANIFEST_FILE
 from labs.course.version_hash import version
 from labs.grade.ledger.facts import Work
 from labs.grade.ledger.grades import is_hidden
-from labs.grade.running.concurrency import Parallelism
+from labs.grade.running.concurrency import Parallelism, choose_parallelism, processes_of_tests
 from labs.grade.running.job import GradingJob, GradingResult, RunningJob, harness_error_result
 from labs.sandbox.limits import Limits
 from labs.sandbox.policy import Sandbox
@@ -68,7 +68,7 @@ def run(course: Course, address: str, jobs: Sequence[tuple[Work, GradingJob]], s
     except (OSError, ValueError) as error:
         raise BadUsage(f"no Dask scheduler answers at {address}: {error}") from None
     with client:  # at the end, the scheduler cancels the remaining tasks
-        scheduler = _SchedulerClient(client, address, identity(course), any(job.limits for _, job in jobs))
+        scheduler = _SchedulerClient(client, address, identity(course), any(job.limits for _, job in jobs), len(jobs))
         slots = scheduler.wait_for_slots()
         scheduler.check_workers()
         tasks = {}
@@ -91,7 +91,8 @@ def run(course: Course, address: str, jobs: Sequence[tuple[Work, GradingJob]], s
 class _SchedulerClient:
     """The calls to a Dask scheduler. Each of them raises `BadUsage` if the grading cannot continue."""
 
-    def __init__(self, client: Client, address: str, grader_identity: str, needs_sandbox: bool) -> None:
+    def __init__(self, client: Client, address: str, grader_identity: str, needs_sandbox: bool, jobs: int = 1) -> None:
+        self._jobs = jobs
         self._client = client
         self._address = address
         self._identity = grader_identity
@@ -161,7 +162,7 @@ class _SchedulerClient:
         archive = io.BytesIO()
         with tarfile.open(fileobj=archive, mode="w:gz") as packed:
             packed.add(folder, "")
-        arguments = (self._identity, msgspec.json.encode(job), archive.getvalue(), _hidden_files(job))
+        arguments = (self._identity, msgspec.json.encode(job), archive.getvalue(), _hidden_files(job), self._jobs)
         key = f"lab-grade-{work.folder}-{uuid.uuid4().hex}"
         with self._connected():
             return self._client.submit(work_on, *arguments, key=key, pure=False)
@@ -243,8 +244,13 @@ def _sandbox() -> Sandbox:
     return Sandbox.prepare(inherited_course(), Limits(), Path(gettempdir()))
 
 
-def work_on(grader_identity: str, job: bytes, archive: bytes, hidden: dict[str, bytes] | None = None) -> bytes:
-    """Grade one submission. This is the Dask task. Return a `GradingResult` as JSON. Raises `BadUsage`."""
+def work_on(
+    grader_identity: str, job: bytes, archive: bytes, hidden: dict[str, bytes] | None = None, jobs: int = 1
+) -> bytes:
+    """Grade one submission. This is the Dask task. Return a `GradingResult` as JSON. Raises `BadUsage`.
+
+    `jobs` is the number of all submissions that are being graded.
+    """
     _check_identity(grader_identity)
     course = inherited_course()
     if course.file:
@@ -258,6 +264,9 @@ def work_on(grader_identity: str, job: bytes, archive: bytes, hidden: dict[str, 
             if why := why_unsafe():  # this worker may have joined after the check at the beginning
                 return msgspec.json.encode(harness_error_result(task, f"a Dask worker cannot grade. {why}"))
             task.layers = _sandbox().layers
+        if task.may_add_workers:  # only this machine knows how many tests fit on it
+            processes = processes_of_tests(course, [folder])
+            task.workers = choose_parallelism(jobs, get_worker().state.nthreads, None, processes=processes).workers
         ids = _place_hidden(task, hidden or {}, Path(scratch, "hidden").resolve())
         running = RunningJob(course, task, folder, Path(scratch, "run"))
         is_wanted = _is_wanted()
