@@ -32,6 +32,10 @@ class Usage:
     def __sub__(self, other: "Usage") -> "Usage":
         return Usage(self.bytes - other.bytes, self.files - other.files)
 
+    def capped(self, limit: "Usage") -> "Usage":
+        """Return these amounts, but each at most that of the limit."""
+        return Usage(min(self.bytes, limit.bytes), min(self.files, limit.files))
+
     def fits(self, limit: "Usage") -> bool:
         """Whether neither amount exceeds the limit."""
         return self.bytes <= limit.bytes and self.files <= limit.files

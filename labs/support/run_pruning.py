@@ -27,6 +27,8 @@ MAX_USAGE: Final = Usage(bytes=100 * 10**6, files=10_000)
 """The limit for all finished runs, the builds and the records together."""
 MAX_BUILDS_USAGE: Final = Usage(bytes=30 * 10**6, files=3_000)
 """The share of the builds. `labs.building.build_cache` deletes them."""
+MAX_SHOWN_USAGE: Final = Usage(bytes=50 * 10**6, files=5_000)
+"""The most important failure is kept whole, but counts only up to this share. So it cannot displace all others."""
 LARGE_FILE_BYTES: Final = 64 * 1024
 
 LATEST_LINK: Final = "latest"
@@ -65,6 +67,9 @@ def prune(folder: Path, finished: Path | None = None) -> None:
     if len(runs) <= MAX_KEPT_RUNS and (total + in_progress).fits(MAX_USAGE):
         return
     failures = _open_failures(folder, list(usages))
+    if failures:
+        shown = usage_of(failures[0])
+        total -= shown - shown.capped(MAX_SHOWN_USAGE)
     # Names have the local time, so after a change of the clock the latest run does not have the greatest name.
     latest = folder / (folder / LATEST_LINK).resolve().name
     newest = finished or (latest if latest in usages else max(usages))
@@ -118,9 +123,7 @@ def _measure(run: Path) -> Usage:
 
 def _usage_besides_runs(folder: Path) -> Usage:
     """Return the usage of the records and the builds. A build that exceeds its share does not displace the runs."""
-    builds = usage_of(folder / BUILDS_FOLDER)
-    builds = Usage(min(builds.bytes, MAX_BUILDS_USAGE.bytes), min(builds.files, MAX_BUILDS_USAGE.files))
-    return builds + usage_of(folder / RECORDS_FOLDER)
+    return usage_of(folder / BUILDS_FOLDER).capped(MAX_BUILDS_USAGE) + usage_of(folder / RECORDS_FOLDER)
 
 
 def _open_failures(folder: Path, runs: list[Path]) -> list[Path]:

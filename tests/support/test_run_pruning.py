@@ -47,6 +47,14 @@ def test_the_newest_runs_are_kept(tmp_path):
     assert existing(*runs) == runs[3:]
 
 
+def test_a_huge_failure_does_not_displace_the_other_open_failures(tmp_path):
+    old, new = make_runs(tmp_path, 2)
+    traces = [fill(new / "paxos/test_a/trace.jsonl", 120), fill(old / "paxos/test_b/trace.jsonl", 10)]
+    record(tmp_path, *traces)
+    prune(tmp_path)
+    assert existing(*traces) == traces
+
+
 def test_old_runs_are_deleted_until_the_rest_fits_beside_the_builds(tmp_path):
     runs = make_runs(tmp_path, 5)
     for run in runs:
