@@ -25,6 +25,7 @@ if __name__ == "__main__":  # the checkout is not installed yet
     sys.path.insert(0, str(Path(__file__).parents[1]))
 
 from labs.support.exit_status import BadUsage
+from labs.support.file_locks import NO_LOCKS_ERRNOS
 from labs.support.installer import SPACE_ERRORS, Installer, InstallFailed, site_packages
 
 NEEDED_MB: Final = 150
@@ -73,6 +74,8 @@ def _explain(error: OSError, root: Path) -> str:
         return f"cannot make .venv: {problem}. Free {NEEDED_MB} MB in {_full_places(root)}, and try again"
     if error.errno == errno.EAGAIN:
         return "cannot make .venv: you may start no more processes (see `ulimit -u`). End some, and try again"
+    if error.errno == errno.EACCES:
+        return f"cannot make {folder}: you may not write there. Ask its owner to run ./lab, or use a copy of your own"
     if error.filename2 and error.errno in (errno.EPERM, errno.EROFS, errno.ENOTSUP, errno.ENOSYS, errno.EPROTO):
         return f"cannot make a symbolic link in {folder}. Move {root} to your home folder, and try again"
     return f"cannot make {folder}: {error}"
@@ -101,7 +104,7 @@ def _take(lock: TextIO) -> None:
         _say("another ./lab is setting up .venv; waiting for it")
         fcntl.flock(lock, fcntl.LOCK_EX)
     except OSError as error:
-        if error.errno not in (errno.ENOLCK, errno.ENOSYS, errno.ENOTSUP, errno.EOPNOTSUPP):
+        if error.errno not in NO_LOCKS_ERRNOS:
             raise
         _say("this file system has no locks, so start no other ./lab until .venv is ready")
 

@@ -18,7 +18,7 @@ class Launcher:
     cluster: type[ProcessCluster] = ProcessCluster
     """The class of each test's cluster. A cluster starts its servers through one of `self.fork_servers`."""
     max_kept_bytes = math.inf
-    """Each process that runs tests keeps this many bytes of their logs, traces and histories, and deletes the rest."""
+    """A `lab test` keeps this many bytes of its tests' logs, traces and histories, and deletes the rest."""
     shares_ports = False
     """Whether other submissions use the same ports. An earlier submission could have occupied all ports."""
     shares_disk = True

@@ -52,14 +52,14 @@ class ProgramCache:
     def __init__(self, launcher: Launcher, options: TestOptions) -> None:
         self._launcher = launcher
         self._options = options
-        self.known: dict[tuple[str, World], Program] = {}
+        self._known: dict[tuple[str, World], Program] = {}
         """The results of the builds so far, by package and world."""
 
     def get(self, package: str, world: World, announce: ProgressCallback = str) -> Program:
         """Return the program of a lab. A build shows its progress with `announce`; the default shows nothing."""
-        if (package, world) not in self.known:
-            self.known[package, world] = self._build(package, world, announce)
-        return self.known[package, world]
+        if (package, world) not in self._known:
+            self._known[package, world] = self._build(package, world, announce)
+        return self._known[package, world]
 
     def _build(self, package: str, world: World, announce: ProgressCallback) -> Program:
         options = self._options

@@ -12,7 +12,7 @@ import pytest
 
 from labs.processes.spare_capacity import SpareCapacity
 from labs.runner.display import Reporter
-from labs.runner.forked_worker import Ended, Finished, ForkedWorker, Hang, PhaseReport
+from labs.runner.forked_worker import Ended, Finished, Hang, PhaseReport, Worker
 from labs.runner.pytest_plugin import RUN_KEY, RUNNER_KEY, WORKERS_KEY, shares_of
 from labs.support.run_folders import RunLock
 
@@ -31,11 +31,11 @@ class Dispatcher:
         self._session: pytest.Session
         self._shares: list[deque[pytest.Item]] = []
         """The tests that have not started. A worker stays with one share, so it seldom has to load another lab."""
-        self._share_of: dict[ForkedWorker, deque[pytest.Item]] = {}
+        self._share_of: dict[Worker, deque[pytest.Item]] = {}
         """All workers that were started, with their shares."""
-        self._running: dict[ForkedWorker, pytest.Item] = {}
-        self._idle: list[ForkedWorker] = []
-        reporter.has_own_thread = False  # workers are forked, see `ForkedWorker`
+        self._running: dict[Worker, pytest.Item] = {}
+        self._idle: list[Worker] = []
+        reporter.has_own_thread = False  # workers are forked, see `Worker`
 
     def pytest_configure(self, config: pytest.Config) -> None:
         """Tell our other plugin how many workers there are."""
@@ -84,13 +84,13 @@ class Dispatcher:
         # While a test runs alone, the cores idle on purpose. Extra tests would wait for it, and then all begin at once.
         return self._spare.admits_test() and not RunLock(self._session.config.stash[RUN_KEY].folder).is_exclusive()
 
-    def _start_worker(self) -> ForkedWorker:
-        worker = ForkedWorker(self._session, self._share_of)
+    def _start_worker(self) -> Worker:
+        worker = Worker(self._session, self._share_of)
         number = len(self._share_of)
         self._share_of[worker] = self._shares[number] if number < len(self._shares) else deque()
         return worker
 
-    def _start_test(self, worker: ForkedWorker) -> None:
+    def _start_test(self, worker: Worker) -> None:
         if not self._share_of[worker]:
             self._share_of[worker] = max(self._shares, key=len)
         item = self._running[worker] = self._share_of[worker].popleft()
@@ -120,7 +120,7 @@ class Dispatcher:
                     self._finish(worker)
                     worker.stop()
 
-    def _finish(self, worker: ForkedWorker) -> None:
+    def _finish(self, worker: Worker) -> None:
         item = self._running.pop(worker)
         item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
 

@@ -53,10 +53,10 @@ class Ended(NamedTuple):
 Message = PhaseReport | Hang | Finished | Ended
 
 
-class ForkedWorker:
+class Worker:
     """The main process's handle for a worker."""
 
-    def __init__(self, session: pytest.Session, others: Iterable["ForkedWorker"]) -> None:
+    def __init__(self, session: pytest.Session, others: Iterable["Worker"]) -> None:
         """Start a worker. Raises `OSError`.
 
         This process must have only one thread. A lock that another thread holds would stay locked in the worker.
@@ -88,7 +88,10 @@ class ForkedWorker:
             status = self.wait()
             was_killed = status < 0 and -status not in process_control.CRASH_SIGNALS
             how = process_control.describe_exit(status)
-            return Ended(f"the process that ran this test ended with {how}.", has_crashed=not was_killed)
+            advice = (
+                " Another program has killed it, perhaps for lack of memory. Run the test again." if was_killed else ""
+            )
+            return Ended(f"the process that ran this test ended with {how}.{advice}", has_crashed=not was_killed)
         return message
 
     def stop(self, interrupt: bool = False) -> None:

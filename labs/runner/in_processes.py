@@ -1,6 +1,7 @@
 """Run a graded test in real processes. Repeat it if a busy machine may have made it fail."""
 
 import gc
+import mmap
 import os
 import shutil
 import time
@@ -61,8 +62,10 @@ class ProcessRunner:
         self.options = options
         self._recording_runs = 0
         """How many failed tests have run again to record all messages."""
-        self._room = launcher.max_kept_bytes
-        """How many more bytes of files this runner may keep."""
+        self._kept_bytes = 0
+        """The size of the files that the tests of this process have left."""
+        self._kept_by_all = memoryview(mmap.mmap(-1, 8)).cast("q")
+        """One number: the same for all workers that are forked from this process. They share this memory."""
         self._lock = lock
         self._launcher = launcher
         self._programs = programs
@@ -120,14 +123,14 @@ class ProcessRunner:
 
         Only the files of the last run are kept.
         """
-        bytes_left = self._room
+        kept_before = self._kept_bytes
         starved = 0
         report = WorldReport("passed", 1)
 
         def run_episode(name: str) -> sweep_episode_loop.EpisodeRun:
             nonlocal report, starved
             shutil.rmtree(folder, ignore_errors=True)
-            self._room = bytes_left
+            self._count_kept(kept_before - self._kept_bytes)
             report = self._conclusively(item.for_episode(name), seed, folder)
             starved += report.starved
             return sweep_episode_loop.EpisodeRun(report.status == "passed", self._triggered)
@@ -290,12 +293,16 @@ class ProcessRunner:
             (folder / events.FILE).unlink()
         return status
 
+    def _count_kept(self, size: int) -> None:
+        self._kept_bytes += size
+        self._kept_by_all[0] += size  # without a lock, a rare update is lost, which a rough limit can bear
+
     def _keep_if_there_is_room(self, folder: Path) -> None:
         """Keep the files of a run if they fit into `Launcher.max_kept_bytes`. Otherwise, replace them by a note."""
         files = [path for path in folder.rglob("*") if path.is_file()]
         size = sum(file.stat().st_size for file in files)
-        if size <= self._room:
-            self._room -= size
+        if self._kept_by_all[0] + size <= self._launcher.max_kept_bytes:
+            self._count_kept(size)
             return
         for file in files:
             file.unlink()

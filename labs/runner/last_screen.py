@@ -256,8 +256,7 @@ class LastScreen:
 
     def _page(self, attempt: Attempt) -> list[Text]:
         """Say where to read about the failure's stage, unless the cause may be in any other."""
-        is_limit = attempt.failure and attempt.failure.cause == "machine limit"
-        is_elsewhere = is_limit or self._unfinished_before(attempt) or self._lower_cause
+        is_elsewhere = attempt.status == "inconclusive" or self._unfinished_before(attempt) or self._lower_cause
         return [] if is_elsewhere or self._item(attempt).is_generated else self._steps.page(attempt.lab, attempt.stage)
 
     def _tools(self, failure: Failure) -> dict[str, str]:

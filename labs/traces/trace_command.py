@@ -159,7 +159,7 @@ def _list(console: Console, files: list[Path]) -> None:
 
 def _verdict(file: Path) -> str:
     if not file.exists():
-        return "failed (traced when you name it)"
+        return "failed (not traced yet)"
     _, _, last = file.read_bytes().rstrip(b"\n").rpartition(b"\n")
     with suppress(msgspec.DecodeError):
         event = msgspec.json.decode(last, type=Event)

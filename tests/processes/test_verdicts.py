@@ -459,7 +459,7 @@ def test_the_large_trace_of_a_test_that_passed_is_deleted(bench: Bench, monkeypa
 def test_files_are_deleted_when_earlier_tests_have_left_too_many(tmp_path: Path) -> None:
     runner = Runner("verdicts", options.TestOptions(course=inherited_course(), submission=HERE, record=False))
     item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY, "test_x")
-    runner.processes._room = 2000
+    runner.processes._launcher.max_kept_bytes = 2000
     try:
         reports = [runner.run(item, "process", [1], tmp_path / str(number)) for number in range(10)]
     finally:
@@ -489,7 +489,7 @@ def test_files_also_count_if_the_harness_fails_after_the_test(tmp_path: Path, mo
     monkeypatch.setattr(in_processes, "verdict_of", runs_out_of_memory)
     runner = Runner("verdicts", options.TestOptions(course=inherited_course(), submission=HERE, record=False))
     item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY, "test_x")
-    runner.processes._room = 0
+    runner.processes._launcher.max_kept_bytes = 0
     with contextlib.closing(runner), pytest.raises(MemoryError):
         runner.run(item, "process", [1], tmp_path)
     assert [path.name for path in tmp_path.rglob("*") if path.is_file()] == ["deleted.txt"]

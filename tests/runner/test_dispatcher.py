@@ -114,6 +114,15 @@ os.fork = fork
 
 
 @pytest.mark.slow
+def test_more_workers_do_not_keep_more_files(tmp_path):
+    body = f"await meet(cluster, '{{name}}', {TESTS - 1}); await cluster.sleep({{name}} / 10); "
+    write_tests(tmp_path, body + "(cluster.folder / 'large').write_bytes(bytes(10**6))")
+    limit = "from labs.processes.launcher import Launcher; Launcher.max_kept_bytes = 2.5 * 10**6"
+    assert statuses(run(tmp_path, HAS_ROOM.format(True) + limit)) == ["passed"] * TESTS
+    assert 2 <= len(list(tmp_path.glob("run/**/large"))) < TESTS  # two workers may take the last room at once
+
+
+@pytest.mark.slow
 def test_with_x_no_test_starts_after_a_failure(tmp_path):
     write_tests(tmp_path, "assert {name} != 1, 'wrong'")
     result = run(tmp_path, "", "-x", "-n", "1")
