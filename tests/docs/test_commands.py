@@ -40,6 +40,7 @@ BLANKS = {
     r"FILES/run.json|mine\.json": f"{FAILURE}/simplest/1/run.json",
     r"runs/\d+-\d+-\w+": "example",
     r"DIR": "original",
+    r"FOLDER": FAILURE,
     r"(?<=--seeds )\d\d+": "1",
     r"(?<=lab )test --world sim$": "test --world sim --seeds 1",
     r"(?<=--out grades --lab )lab1": "viewservice::test_first_primary",

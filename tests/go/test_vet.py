@@ -39,8 +39,10 @@ def test_the_kit_and_the_roles_pass_go_vet(tmp_path, submission, packages):
 
 
 def test_the_kit_of_the_simulation_passes_go_vet(tmp_path):
-    """`go vet` cannot read an overlay. So each package gets stubs of the names that the overlay adds to `runtime`."""
-    files = go_submission.kit_for_simulation()
+    """`go vet` cannot read an overlay. So each package gets stubs of the names that the overlay adds to Go."""
+    files = {
+        name: code.replace(b"sync.LabMutex", b"sync.Mutex") for name, code in go_submission.kit_for_simulation().items()
+    }
     for name, code in files.items():
         if b'"runtime"' in code:  # the last line keeps the import in use
             files[name] = code.replace(b"runtime.Lab", b"Lab") + b"var _ = runtime.GC\n"
