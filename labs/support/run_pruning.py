@@ -137,8 +137,8 @@ def _open_failures(folder: Path, runs: list[Path]) -> list[Path]:
     return [failure for failure in failures if _run_of(failure, folder) in runs]
 
 
-def _run_of(path: Path, folder: Path) -> Path | None:
-    return next((each for each in (path, *path.parents) if each.parent == folder), None)
+def _run_of(path: Path, folder: Path) -> Path:
+    return Path(*path.parts[: len(folder.parts) + 1])
 
 
 def _dispensable(runs: list[Path], failures: list[Path], newest: set[Path]) -> Iterator[Path]:

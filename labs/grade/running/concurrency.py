@@ -21,7 +21,7 @@ from labs.support.exit_status import BadUsage
 SUBMISSIONS_PER_CORE: Final = 6
 """Grade up to this many submissions at the same time on each core."""
 CPU_SECONDS_PER_TEST: Final = 2.0
-"""The CPU time of an average test of labs 1 to 3 in the sandbox, from `lab bench capacity`."""
+"""The CPU time of an average test of labs 1 to 3 in the sandbox, on a slow machine (`lab bench capacity`)."""
 TIME_SAFETY_FACTOR: Final = 2.5
 """A submission should keep its time limit even if it needs this many times as much CPU time."""
 CPU_BOUND_THRESHOLD: Final = 0.85
