@@ -40,7 +40,7 @@ def _run(name: str, options: Sequence[str]) -> int:
 @click.option("--json", "json_file", type=click.Path(dir_okay=False, writable=True, path_type=Path), metavar="FILE")
 @click.option("--html", "html_file", type=click.Path(dir_okay=False, writable=True, path_type=Path), metavar="FILE")
 def _everything(rounds: int | None, peers: bool, json_file: Path | None, html_file: Path | None) -> int:
-    """Run all measurements, one after the other. With --peers this takes about 35 minutes."""
+    """Run all measurements, one after the other. With --peers this takes about 40 minutes."""
     options = []
     if rounds:
         options += ["--rounds", str(rounds)]
