@@ -21,7 +21,7 @@ POLL_INTERVAL: Final = 0.2
 
 
 class Dispatcher:
-    """Gives each test to a worker, and passes the worker's reports on to pytest's hooks in this process."""
+    """A pytest plugin that assigns tests to workers, and calls this process's hooks with their reports."""
 
     def __init__(self, workers: int, spare: SpareCapacity | None, reporter: Reporter) -> None:
         """`workers` tests run at the same time, and as many more as `spare` admits."""
