@@ -24,9 +24,10 @@ from typing import Final, TextIO
 if __name__ == "__main__":  # the checkout is not installed yet
     sys.path.insert(0, str(Path(__file__).parents[1]))
 
+from labs.support import disk_space
 from labs.support.exit_status import BadUsage
 from labs.support.file_locks import NO_LOCKS_ERRNOS
-from labs.support.installer import SPACE_ERRORS, Installer, InstallFailed, site_packages
+from labs.support.installer import Installer, InstallFailed, site_packages
 
 NEEDED_MB: Final = 150
 """Enough free space for .venv, and also for the temporary files of its installation."""
@@ -69,8 +70,8 @@ def main(root: Path, stamp: str) -> int:
 
 def _explain(error: OSError, root: Path) -> str:
     folder = root / ".venv"
-    if error.errno in SPACE_ERRORS:
-        problem = "the disk is full" if error.errno == errno.ENOSPC else "your disk quota is used up"
+    if error.errno in disk_space.DISK_FULL_ERRNOS:
+        problem = disk_space.problem(error.errno)
         return f"cannot make .venv: {problem}. Free {NEEDED_MB} MB in {_full_places(root)}, and try again"
     if error.errno == errno.EAGAIN:
         return "cannot make .venv: you may start no more processes (see `ulimit -u`). End some, and try again"

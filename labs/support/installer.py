@@ -3,7 +3,6 @@
 This module needs only the standard library, because ./lab uses it before .venv exists.
 """
 
-import errno
 import importlib.util
 import os
 import re
@@ -18,10 +17,9 @@ from pathlib import Path
 from typing import Final
 
 from labs.support import index_settings
+from labs.support.disk_space import DISK_FULL_ERRNOS
 from labs.support.exit_status import BadUsage
 
-SPACE_ERRORS: Final = (errno.ENOSPC, errno.EDQUOT)
-"""The errors for a full disk, and for an exhausted quota."""
 RECENT_PIP: Final = "pip==26.3.1"
 """The pip for a Python that has none, or a slow one. It is optional, because the user's index need not have it."""
 FIRST_QUICK_PIP: Final = 25
@@ -138,7 +136,7 @@ def _run(command: list[str], variables: dict[str, str], tool: str, shows_errors:
     done = subprocess.run(command, env=environment, stderr=subprocess.PIPE, text=True, errors="replace", check=False)
     if done.returncode == 0:
         return
-    for number in SPACE_ERRORS:
+    for number in DISK_FULL_ERRNOS:
         if re.search(rf"\bErrno {number}\b|os error {number}\b|{os.strerror(number)}", done.stderr):
             raise OSError(number, os.strerror(number))
     if shows_errors:
