@@ -22,9 +22,17 @@ Since 0.7.0, traces have `subkind` and `data`, and the archive also has:
 * `staged`: The lab `tickets` with stages, and with rules for safety and liveness.
 * `packed`: The archive `lab1.zip` from `lab pack`, and the hash of its files in `hash.txt`.
 * `exports`: A grading folder that has exported one grade, and in which staff have kept a typed one.
+
+Since 0.8.0, the archive also has:
+
+* `programs`: A generated program of each suite in `names.json`, a `wrong` solution, and its shrunk run `shrunk.json`.
+* `deferred`: A simulated run of that solution, in which one failure has a deferred trace.
+* `term`: A `course.toml`, and a `handout` with saved options. A student has worked in the handout, has an open failure
+  in its `runs/.verdicts`, and has packed `lab1.zip`, which records the choices of the course.
 """
 
 import base64
+import hashlib
 import io
 import json
 import os
@@ -48,8 +56,9 @@ RELEASES = sorted(file.parent.name for file in HERE.glob("*/names.txt"))
 SINCE_0_5 = sorted(set(RELEASES) - {"d1997bd79", "36feb87c8", "2542e4a25", "7851120b6"})
 SINCE_0_6 = sorted(set(SINCE_0_5) - {"c6dd3a33b"})
 SINCE_0_7 = sorted(set(SINCE_0_6) - {"c64af9e30"})
+SINCE_0_8 = sorted(set(SINCE_0_7) - {"0950a89cd"})
 EDITIONS = ("eecs491", "mit2015")
-KEPT_OF_A_HANDOUT = ("course.toml", "setup.cfg", "labs/handout.sha256", "mine")
+KEPT_OF_A_HANDOUT = ("course.toml", "setup.cfg", "labs/handout.sha256", "labs/release.toml", "mine")
 """The rest is mostly a copy of the release's harness, tests and guides, which `lab update` replaces."""
 SWEEP = "pbservice::test_sweep_of_a_get"
 RACE = "go/wrong/races.py::test_counter"
@@ -78,6 +87,27 @@ tests = ["tickets::test_a_customer_keeps_the_ticket"]
 title = "The rest"
 tests = ["tickets::A", "tickets"]
 """
+STALE_GET = "start:2/fault:cut:primary:vs:all/next_view/do:append:0:1:not-old:0.3/do:get:0:2:all:0.3"
+"""A program in which a clerk asks a primary that has been replaced."""
+PROGRAMS = {
+    "pbservice": "start:2/add/fault:hold:primary:backup:first/do:put:1:1:all:0.02/deliver:primary:backup:1:all"
+    "/end:primary:backup:in_order/pause:idle/resume/restart_clerk/kill:primary/next_view/wait:0.3",
+    "paxos": "start:3/propose:0:0:text:0.3/propose:1:1:empty:0.3/done:all:0/look:1",
+    "paxosrsm": "start:3/submit:0:text:0.3/restart:2/submit:1:same:0.3/look",
+    "kvpaxos": "start:3/fault:lose_replies:clerk:0:all/do:append:0:1:0:0.3/retry:1:0.3",
+    "shardmaster": "start:3/join:4:0:0.3/move:1:4:1:0.3/leave:2:2:0.3/query:-1:all:0.3",
+    "shardkv": "start:1:1:1:1/do:put:0:1:groups:0.3/move:0:next:0.3/join_or_leave:last:0.3",
+}
+"""Together, these programs have every step."""
+FAILING_TESTS = ("pbservice::test_old_primary_serves_no_gets", "pbservice::test_pings_that_hang")
+COURSE = """\
+labs = ["lab1", "lab2", "lab3"]
+without_rules = ["lab1::B12"]
+
+[points]
+"viewservice::test_first_primary" = 7
+"""
+HANDOUT_OPTIONS = "--course course.toml --language python --reference lab2 --compiled --github --lab lab1 --seconds 600"
 
 
 def unpack(release, folder):
@@ -101,8 +131,14 @@ def run_on_data(python, data, script):
     assert "end-of-script" in done.stdout, done.stdout + done.stderr
 
 
+def record_of_failures(handout):
+    """Return the file in which 0.8.0 keeps the open failures of `mine`. Its name is a hash of paths and settings."""
+    key = [handout / "mine", handout / "course.toml", []]  # the list has options such as --patience
+    return handout / "runs/.verdicts" / f"{hashlib.sha256(ascii(key).encode()).hexdigest()[:16]}.json"
+
+
 def run_lab(checkout, folder, *words, status=0):
-    """Run the `lab` command of the release in `folder`, and return its output."""
+    """Run the `lab` command of the release in `folder`, and return its output. A handout runs its own copy."""
     command = [checkout / ".venv/bin/python", "-m", "labs", *words]
     done = subprocess.run(command, cwd=folder, input="", capture_output=True, text=True, check=False)
     assert done.returncode == status, done.stdout + done.stderr
@@ -140,6 +176,10 @@ def make_files(checkout, folder):
         make_stages(checkout, folder)
         make_archive(checkout, folder)
         make_exports(checkout, folder)
+    if (checkout / "docs/students/generated.md").exists():  # a guide of 0.8.0
+        make_programs(checkout, folder)
+        make_deferred_trace(checkout, folder)
+        make_term(checkout, folder)
 
 
 def make_late_work(checkout, folder):
@@ -159,14 +199,19 @@ def make_late_work(checkout, folder):
     lab("regrade", "late", "--student", "chosen", "--choose", "1")
 
 
+def keep_only(folder, names):
+    """Delete all files in `folder`, except the named ones and those in the named folders."""
+    for file in list(folder.rglob("*")):
+        if file.is_file() and not any(file.is_relative_to(folder / name) for name in names):
+            file.unlink()
+
+
 def make_edition(checkout, folder, name):
     """Make the handout of an edition, and grade one submission under its rules."""
     lab = partial(run_lab, checkout, folder)
     handout = folder / "editions" / name / "handout"
     lab("handout", handout, "--edition", name)
-    for file in list(handout.rglob("*")):
-        if file.is_file() and not any(file.is_relative_to(handout / kept) for kept in KEPT_OF_A_HANDOUT):
-            file.unlink()
+    keep_only(handout, KEPT_OF_A_HANDOUT)
 
     shutil.copytree(checkout / "lab1_pbservice", folder / "class/solved/lab1_pbservice")
     lab("grade", "class", "--out", f"editions/{name}/grading", "--edition", name, *ONE_TEST)
@@ -266,6 +311,46 @@ def make_exports(checkout, folder):
     lab("regrade", "exports", "--student", "102", "--gradebook", "keep")
     shutil.rmtree(folder / "class")
     (folder / "gradebook.csv").unlink()
+
+
+def make_programs(checkout, folder):
+    """Check that the release plays `PROGRAMS`, and shrink a program that fails if Gets do not ask the backup."""
+    lab = partial(run_lab, checkout, folder)
+    package = folder / "programs/wrong/lab1_pbservice"
+    shutil.copytree(checkout / "lab1_pbservice", package, ignore=shutil.ignore_patterns(*LEFT_OUT))
+    server = package / "pbservice/server.py"
+    careless = "if view.backup and any(isinstance(request, Write) for request in batch) and not await"
+    server.write_text(server.read_text().replace("if view.backup and not await", careless))
+
+    for suite, program in PROGRAMS.items():
+        lab("test", suite, "--episode", program, "--world", "sim", "--seed", "1", "--out", "played")
+        shutil.rmtree(folder / "played")
+    (folder / "programs/names.json").write_text(json.dumps(PROGRAMS))
+    failing = ("--submission", "programs/wrong", "--episode", f"{STALE_GET}/wait:1/add", "--seed", "1")
+    lab("shrink", "pbservice::test_generated", *failing, "--out", "programs/shrunk.json")
+
+
+def make_deferred_trace(checkout, folder):
+    """Let two tests fail with their first seed. Only the first of them gets its trace at once."""
+    options = ("--submission", "programs/wrong", "--world", "sim", "--out", "deferred")
+    run_lab(checkout, folder, "test", *FAILING_TESTS, *options, status=1)
+    assert len(list(folder.glob("deferred/**/deferred.json"))) == 1
+
+
+def make_term(checkout, folder):
+    """Make a handout with options. In it, let a student fail a program with seed 184, and pack lab 1."""
+    handout = folder / "term/handout"
+    handout.parent.mkdir()
+    (folder / "term/course.toml").write_text(COURSE)
+    run_lab(checkout, handout.parent, "handout", "handout", *HANDOUT_OPTIONS.split())
+
+    lab = partial(run_lab, checkout, handout)
+    shutil.rmtree(handout / "mine/lab1_pbservice")
+    shutil.copytree(folder / "programs/wrong/lab1_pbservice", handout / "mine/lab1_pbservice")
+    lab("test", "pbservice", "--episode", STALE_GET, "--world", "sim", "--seed", "184", status=1)
+    assert record_of_failures(handout).is_file()
+    lab("pack", "lab1", "--out", "../lab1.zip")
+    keep_only(handout, (*KEPT_OF_A_HANDOUT, "runs/.verdicts"))
 
 
 def is_kept(name):

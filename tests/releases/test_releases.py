@@ -20,10 +20,24 @@ from labs.handout import handout
 from labs.scoring.results import read_attempts
 from labs.starter import update
 from labs.traces import events
-from tests.commands import lab, lab_of
+from tests.commands import ROOT, lab, lab_of
 from tests.grade.classes import results
 from tests.releases.names import accepts, problem
-from tests.releases.record import CHECK, HERE, RELEASES, SINCE_0_5, SINCE_0_6, SINCE_0_7, SWEEP, run_on_data, unpack
+from tests.releases.record import (
+    CHECK,
+    FAILING_TESTS,
+    HERE,
+    ONE_TEST,
+    RELEASES,
+    SINCE_0_5,
+    SINCE_0_6,
+    SINCE_0_7,
+    SINCE_0_8,
+    SWEEP,
+    record_of_failures,
+    run_on_data,
+    unpack,
+)
 from tests.update.repositories import append, commit, sh
 
 CONTRADICTED = {
@@ -35,6 +49,8 @@ CONTRADICTED = {
 """Two signatures of d1997bd79 that were released differently in 36feb87c8, and what holds instead."""
 EDITIONS_OF_RELEASES = [("c6dd3a33b", "mit2015"), *((release, "eecs491") for release in SINCE_0_5)]
 """Both editions have the same formats, and each case takes seconds. So only one release is tested with both."""
+STALE_ANSWER = 'gave "1234", expected "1234(3)"'
+"""What the solution `programs/wrong` answers in the recorded program."""
 
 
 @pytest.fixture(params=RELEASES)
@@ -55,6 +71,16 @@ def files_since_0_6(request, tmp_path):
 @pytest.fixture(params=SINCE_0_7)
 def files_since_0_7(request, tmp_path):
     return unpack(request.param, tmp_path)
+
+
+@pytest.fixture(params=SINCE_0_8)
+def files_since_0_8(request, tmp_path):
+    return unpack(request.param, tmp_path)
+
+
+def with_real_paths(file, files):
+    """Return the text of a recorded file, as if this checkout had written it into the folder `files`."""
+    return file.read_text().replace('"/course/', f'"{files}/').replace('"/release', f'"{ROOT}')
 
 
 def output(*words):
@@ -252,8 +278,12 @@ def test_a_failed_run_keeps_its_finding(files_since_0_6, world):
     assert finding.symptom == verdict.symptom == "wrong"
     assert finding.subject == verdict.subject != events.Subject()
     assert finding.proof
-    # Since 0.7.0, a verdict also names the safety rule of its suite.
-    assert verdict.catches.replace("B1, ", "") == str(finding.episode)
+    # Since 0.7.0, a verdict also names the safety rule of its suite. Since 0.8.0, its rules have their own field.
+    if verdict.rules:
+        assert verdict.catches == finding.episode.catches
+        assert [line.split(":")[0] for line in verdict.rules] == ["Rule B3", "Rule B8", "Rule B9", "Rule B1"]
+    else:
+        assert verdict.catches.replace("B1, ", "") == str(finding.episode)
 
 
 @pytest.mark.slow
@@ -268,7 +298,7 @@ def test_a_simulated_run_of_go_opens(files_since_0_6):
 @pytest.mark.slow
 def test_a_shrunk_run_of_go_replays_its_late_lock(files_since_0_6):
     shrunk = files_since_0_6 / "go/shrunk.json"
-    shrunk.write_text(shrunk.read_text().replace('"/course/', f'"{files_since_0_6}/'))
+    shrunk.write_text(with_real_paths(shrunk, files_since_0_6))
     failed = lab("replay", shrunk, "--submission", files_since_0_6 / "go/wrong", status=1)
     assert "the counter gave 5, expected 6" in failed.stdout
 
@@ -338,6 +368,91 @@ def test_a_journal_keeps_its_exports_and_the_decisions_of_staff(files_since_0_7)
         "101": CellHistory(exports=(ExportedGrade(points=2, max_points=2, number=10),)),
         "102": CellHistory(decided=CellComparison("Grade", listed=7, computed=10), keeps=True),
     }
+
+
+@pytest.mark.slow
+def test_the_steps_of_programs_keep_their_names_and_parameters(files_since_0_8):
+    programs = json.loads((files_since_0_8 / "programs/names.json").read_text())
+    assert len(programs) == 6
+    for suite, program in programs.items():
+        run = files_since_0_8 / "played" / suite
+        output("test", suite, "--episode", program, "--world", "sim", "--seed", 1, "-n", 0, "--out", run)
+        (attempt,) = read_attempts(run / "attempts.jsonl")
+        assert (attempt.test.partition("::")[2], attempt.status) == ("test_generated", "passed")
+
+
+@pytest.mark.slow
+def test_a_program_keeps_its_meaning_by_name_and_in_a_shrunk_run(files_since_0_8):
+    shrunk, wrong = files_since_0_8 / "programs/shrunk.json", ("--submission", files_since_0_8 / "programs/wrong")
+    options = ("--episode", json.loads(shrunk.read_text())["episode"], "--world", "sim", "--seed", 1, "--out", "again")
+    for words in (("test", "pbservice", *options), ("replay", shrunk)):
+        failure = " ".join(lab(*words, *wrong, folder=files_since_0_8, status=1).stdout.split())
+        assert "1. Cut the links from the primary (pb-1) to vs." in failure
+        assert STALE_ANSWER in failure
+    assert "It passes. When it was saved, it failed" in output("replay", shrunk)
+
+
+@pytest.mark.slow
+def test_a_deferred_trace_is_recorded_unless_the_code_has_changed(files_since_0_8):
+    """A trace is recorded only if the run repeats exactly, which a new release does not promise.
+
+    So the three values that recognise the run come from today's run of the same tests.
+    """
+    (old,) = files_since_0_8.glob("deferred/**/deferred.json")
+    saved = json.loads(with_real_paths(old, files_since_0_8))
+    old.write_text(json.dumps(saved | {"code": "other code"}))
+    refusal = lab("trace", old.parent, status=2).stderr
+    assert "the code has changed" in refusal
+    assert "test pbservice -k test_pings_that_hang --world sim --seed 1 --submission programs/wrong" in refusal
+
+    options = ("--submission", "programs/wrong", "--world", "sim", "--out", "today")
+    lab("test", *FAILING_TESTS, *options, folder=files_since_0_8, status=1)
+    (new,) = files_since_0_8.glob("today/**/deferred.json")
+    today = json.loads(new.read_text())
+    old.write_text(json.dumps(saved | {key: today[key] for key in ("code", "signature", "steps")}))
+    assert "pb-1, which is no longer primary" in output("trace", old.parent)
+
+
+@pytest.mark.slow
+def test_an_open_failure_is_repeated_after_an_update(files_since_0_8):
+    """Without the record, the test would draw its own programs, with seeds up to 20."""
+    student = files_since_0_8 / "term/handout"
+    (record,) = student.glob("runs/.verdicts/*.json")
+    text = with_real_paths(record, files_since_0_8)
+    record.unlink()
+    record_of_failures(student).write_text(text)
+    output("handout", files_since_0_8 / "today", "--course", files_since_0_8 / "term/course.toml")
+    update.apply(files_since_0_8 / "today", student)
+
+    test = ("test", "pbservice::test_generated", "--world", "sim")
+    failure = " ".join(lab_of(student, *test).stdout.split())
+    assert STALE_ANSWER in failure
+    assert "--seed 184 --episode start:2/fault:cut:primary:vs:all/next_view/" in failure
+    shutil.copytree(files_since_0_8 / "grading/submissions/solved", student / "mine", dirs_exist_ok=True)
+    assert "1 fixed" in lab_of(student, *test, "--seed", 184).stdout
+
+
+@pytest.mark.slow
+def test_a_handout_keeps_its_saved_options(files_since_0_8):
+    """The status is 3 because `mine` has a student's work."""
+    term = files_since_0_8 / "term"
+    done = lab("handout", "handout", folder=term, status=3)
+    options = "--course course.toml --language python --reference lab2 --compiled --github --lab lab1 --seconds 600"
+    assert f"keeps these options: {options}" in done.stdout
+    assert "--lab lab1 --reference lab2 --seconds 600" in (term / "handout/.github/workflows/classroom.yml").read_text()
+    assert (term / "handout/lab2_kvpaxos/paxos/paxos.pyc").is_file()
+    assert "lab1::B12" in (term / "handout/course.toml").read_text()
+
+
+@pytest.mark.slow
+def test_an_archive_is_graded_only_with_the_choices_of_its_handout(files_since_0_8):
+    term = files_since_0_8 / "term"
+    held = lab("grade", "lab1.zip", "--out", "grades", *ONE_TEST, "--workers", 1, folder=term, status=3)
+    assert results(term / "grades")["lab1"]["outcome"] == "held"
+    assert "viewservice::test_first_primary: 7 in the handout" in held.stdout
+    assert "lab1::B12: set in the handout" in held.stdout
+    lab("regrade", "grades", "--course", "course.toml", "--workers", 1, folder=term, status=0)
+    assert points(term / "grades") == {"lab1": 7}
 
 
 def test_the_recorded_files_have_no_paths_of_a_machine(files_since_0_6):
