@@ -57,7 +57,7 @@ def _reached_limit(error: BaseException) -> str:
     from labs.support import soft_limits
 
     try:
-        from labs.processes import machine_limits
+        from labs.machine import machine_limits
 
         return machine_limits.explain(error)
     except (ImportError, MemoryError, OSError):  # a very low limit leaves no room even for this

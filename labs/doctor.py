@@ -20,7 +20,7 @@ from labs.building import NotBuilt, ProgressCallback, ignore_progress
 from labs.building.go_simulation_build import toolchain
 from labs.course.submission import default_submission
 from labs.go import go_submission, installation
-from labs.processes import available_resources, load_monitor, machine_limits
+from labs.machine import available_resources, load_monitor, machine_limits
 from labs.sandbox import layers
 from labs.support import disk_space
 from labs.support.exit_status import LimitReached

@@ -20,7 +20,7 @@ from labs.benchmark.command_cost import time_command
 from labs.benchmark.metrics import BenchmarkOptions, Metric, command
 from labs.course import Course, read_course
 from labs.course.manifest import Lab
-from labs.processes.spare_capacity import MAX_TESTS_PER_CORE
+from labs.machine.spare_capacity import MAX_TESTS_PER_CORE
 from labs.support import paths
 
 CLASS_SIZE: Final = 100

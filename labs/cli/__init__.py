@@ -57,7 +57,7 @@ def main() -> NoReturn:
     except click.ClickException as error:
         _fail(error.format_message())
     except BadUsage as error:
-        from labs.processes import machine_limits  # only now, so that `lab` starts quickly
+        from labs.machine import machine_limits  # only now, so that `lab` starts quickly
 
         machine_limits.raise_if_reached(error, "go")  # such an error quotes a compiler that could not run
         _fail(str(error))

@@ -78,7 +78,7 @@ def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int
             from labs.simulation import worker_pool
 
             worker_pool.prestart_worker()
-        from labs.processes import machine_limits
+        from labs.machine import machine_limits
         from labs.runner import run_suites, seed_search
     machine_limits.economize()
 

@@ -19,7 +19,7 @@ from rich.console import Console
 from rich.text import Text
 
 from labs.dev_commands import selection
-from labs.processes import available_resources
+from labs.machine import available_resources
 from labs.report.show_command import open_in_browser
 from labs.support.exit_status import EXIT_FAILED, EXIT_PASSED, BadUsage
 from labs.support.installer import Installer

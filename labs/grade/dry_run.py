@@ -24,7 +24,7 @@ from labs.grade.running.copy_submissions import Submission, import_submission
 from labs.grade.running.grader import GradingResources
 from labs.grade.running.known_hand_ins import KnownHandIns
 from labs.grade.running.submission_store import inactive_folder
-from labs.processes.available_resources import TESTS_PER_CORE, max_parallel_tests
+from labs.machine.available_resources import TESTS_PER_CORE, max_parallel_tests
 from labs.support import paths
 from labs.support.paths import display_path
 from labs.support.text import printable_filename, printable_line

@@ -21,10 +21,11 @@ from labs.course import Course, inherited_course
 from labs.course.conditions import holds
 from labs.course.freedoms import Freedom, combine, load_all, merged, solution_folders, write_solution
 from labs.course.manifest import Lab
+from labs.machine import available_resources
 from labs.mistakes import detection_rates
 from labs.mistakes.detection_rates import World
 from labs.mistakes.trial import TrialRun
-from labs.processes import available_resources, leftovers
+from labs.processes import leftovers
 from labs.processes.shutdown_signals import defer_interrupt
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions

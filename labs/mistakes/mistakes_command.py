@@ -19,6 +19,7 @@ from rich.text import Text
 
 from labs.course import Course
 from labs.course.mistakes import Mistake, MistakeKind, load_all, load_kinds
+from labs.machine.available_resources import cores
 from labs.mistakes import confidence_bounds, detection_rates
 from labs.mistakes.detection_matrix import FORMAT_VERSION, DetectionMatrix, matrix
 from labs.mistakes.detection_rates import DetectionCount, MeasuredCase, MeasuringJob, World, expected_tests
@@ -26,7 +27,6 @@ from labs.mistakes.heatmap import page
 from labs.mistakes.markdown_report import document
 from labs.mistakes.matrix_table import tables
 from labs.processes import leftovers
-from labs.processes.available_resources import cores
 from labs.processes.shutdown_signals import defer_interrupt
 from labs.runner.display import Terminal
 from labs.runner.selection import select

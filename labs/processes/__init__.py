@@ -9,14 +9,7 @@
 * `disk_server`: Serves the disk of one server from the harness's memory.
 * `bounded_rpc_client`: The harness's own calls to servers.
 * `logs`, `cluster_logs`: Read the servers' logs, and cut those that grow too long.
-* `stack_snapshots`, `resource_usage`: Find out what a server is doing, and how much memory and CPU time it uses.
-* `load_monitor`: Decides whether the machine was so busy that a failed test does not count.
-* `load_throttle`: Delays the start of a test while too many tasks wait for a processor.
-* `spare_capacity`: Admits more tests than usual while cores are idle.
-* `available_resources`: The processors, memory and processes that the harness may use. In a container, `control_groups`
-  set these limits.
-* `machine_limits`: Decides whether a limit of the machine, such as `ulimit -u`, has made a test fail, and names it.
-* `tcp_table`: Reads the kernel's table of TCP sockets.
+* `stack_snapshots`: Finds out what a server is doing.
 * `shutdown_signals`: Lets a test clean up after Ctrl-C or SIGTERM.
 * `leftovers`: Counts and removes the processes and socket files that a run has left behind.
 * `process_control`: Process control on Linux: kills a process when its parent dies, and adopts orphans.

@@ -16,8 +16,8 @@ from typing import Any, ClassVar, Final
 from common import links, platforms
 from labs.cluster.grading import Inconclusive
 from labs.course.submission import WITHHELD_VARIABLE, SubmissionCommand
+from labs.machine.load_monitor import NO_DISK_IO, DiskIO
 from labs.processes import leftovers, process_control
-from labs.processes.load_monitor import NO_DISK_IO, DiskIO
 from labs.support.clean_environment import for_servers
 from labs.support.paths import python_path
 from labs.traces.message_shapes import Shape, parse_shapes

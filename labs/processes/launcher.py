@@ -7,8 +7,8 @@ from pathlib import Path
 from labs.building import ProgressCallback, build_submission, ignore_progress
 from labs.course import Course, given_files
 from labs.course.submission import SubmissionCommand, reference_labs
+from labs.machine.load_monitor import LoadMonitor
 from labs.processes.forkserver_client import ForkServerClient, ForkServerPool
-from labs.processes.load_monitor import LoadMonitor
 from labs.processes.process_cluster import ProcessCluster
 
 

@@ -27,13 +27,13 @@ from common.wire import Request
 from labs.cluster import Cluster, NotInTime, ServerStopped
 from labs.cluster.failure_subjects import attach
 from labs.cluster.faults import NONE, Slowdown
+from labs.machine.load_monitor import NO_DISK_IO
+from labs.machine.resource_usage import CpuTimeMeter, memory_of
 from labs.processes import logs, process_control, stack_snapshots, untrusted_files
 from labs.processes.bounded_rpc_client import BYTES_PER_ELEMENT, MAX_TOTAL_REPLY_BYTES, HarnessClient, count_elements
 from labs.processes.cluster_logs import ClusterLogs
 from labs.processes.disk_server import DiskServer
 from labs.processes.forkserver_client import ForkServerClient, PackageNotImported, ServerProcess
-from labs.processes.load_monitor import NO_DISK_IO
-from labs.processes.resource_usage import CpuTimeMeter, memory_of
 from labs.processes.taps import Tap
 from labs.support.files import remove_tree
 from labs.traces import saved_test_requests

@@ -7,7 +7,7 @@ from labs.building import BuildFailed, NotBuilt, ProgressCallback, diagnosis
 from labs.building.go_simulation_build import build_for_simulation
 from labs.course.submission import SubmissionCommand, commands
 from labs.go.simulated_program import GoProgram
-from labs.processes import machine_limits
+from labs.machine import machine_limits
 from labs.processes.launcher import Launcher
 from labs.runner.graded_item import GradedItem, World, WorldReport
 from labs.runner.options import TestOptions

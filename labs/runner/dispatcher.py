@@ -1,6 +1,6 @@
 """A pytest plugin of `lab test` that runs tests side by side, each in a worker process.
 
-A fixed number of tests always runs. More of them start while the machine has room (`labs/processes/spare_capacity.py`).
+A fixed number of tests always runs. More of them start while the machine has room (`labs/machine/spare_capacity.py`).
 pytest-xdist cannot do this: it starts all its workers at the beginning, and gives each its next test in advance.
 """
 
@@ -10,7 +10,7 @@ from typing import Final
 
 import pytest
 
-from labs.processes.spare_capacity import SpareCapacity
+from labs.machine.spare_capacity import SpareCapacity
 from labs.runner.display import Reporter
 from labs.runner.forked_worker import Ended, Finished, Hang, PhaseReport, Worker
 from labs.runner.pytest_plugin import RUN_KEY, RUNNER_KEY, WORKERS_KEY, shares_of

@@ -20,7 +20,7 @@ from rich.progress_bar import ProgressBar
 from rich.table import Table
 from rich.text import Text
 
-from labs.processes import machine_limits
+from labs.machine import machine_limits
 from labs.runner import captured_output, failure_text, points_summary
 from labs.runner.graded_item import GradedItem
 from labs.runner.in_simulation import SeedsInterrupted

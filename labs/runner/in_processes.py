@@ -15,10 +15,10 @@ from common.main import STAMP_OUTPUT
 from labs.cluster import sweep_episode_loop
 from labs.course.submission import module_path
 from labs.go.hint_translation import translate_hint
-from labs.processes import machine_limits
+from labs.machine import machine_limits
+from labs.machine.load_monitor import wait_for_ports
+from labs.machine.load_throttle import LoadThrottle
 from labs.processes.launcher import Launcher
-from labs.processes.load_monitor import wait_for_ports
-from labs.processes.load_throttle import LoadThrottle
 from labs.processes.shutdown_signals import run
 from labs.runner import captured_output
 from labs.runner.built_programs import ProgramCache

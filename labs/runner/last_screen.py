@@ -17,7 +17,7 @@ from rich.console import Console
 from rich.text import Text
 
 from labs.course.manifest import Suite
-from labs.processes import machine_limits
+from labs.machine import machine_limits
 from labs.runner import failure_text, points_summary, stage_progress
 from labs.runner.graded_item import GradedItem
 from labs.runner.lower_services import LowerFailure, LowerServices

@@ -6,7 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from labs.course.submission import check_runnable
-from labs.processes import machine_limits
+from labs.machine import machine_limits
 from labs.processes.launcher import Launcher
 from labs.runner.built_programs import ProgramCache
 from labs.runner.course_overrides import course_tests

@@ -244,7 +244,7 @@ class TestOptions:
     @property
     def sim_workers(self) -> int:
         """The number of processes that share the runs of `--world sim`."""
-        from labs.processes import available_resources  # other commands need not import it
+        from labs.machine import available_resources  # other commands need not import it
 
         if self.workers is not None:
             return max(1, self.workers)

@@ -15,7 +15,7 @@ from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, hang
 from labs.cluster.final_state import query_final_state
 from labs.cluster.grading import NoStart, in_episode, run_graded_test
 from labs.cluster.verdicts import NotLinearizable, describe, judge, message_of, status_of
-from labs.processes import machine_limits
+from labs.machine import machine_limits
 from labs.processes.forkserver_client import NotConfined, PackageNotImported
 from labs.processes.launcher import Launcher
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected

@@ -30,7 +30,8 @@ import pytest
 from labs.cluster.grading import grading_info_of
 from labs.cluster.sweep_episode_loop import FEW_EPISODES_WARNING
 from labs.course.file_imports import load_tests
-from labs.processes import available_resources, leftovers, process_control
+from labs.machine import available_resources
+from labs.processes import leftovers, process_control
 from labs.processes.shutdown_signals import hide_errors_of_abandoned_generators
 from labs.runner import captured_output
 from labs.runner.course_overrides import load_course

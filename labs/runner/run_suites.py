@@ -15,9 +15,9 @@ from labs.building.go_simulation_build import toolchain
 from labs.course.manifest import Suite
 from labs.course.submission import CONFIG_FILE as LAB_TOML
 from labs.course.submission import check_given_files, check_runnable, commands, module_path, packages, unused_changes
-from labs.processes import available_resources
-from labs.processes.available_resources import TEST_PROCESSES, TESTS_PER_CORE, THREADED_TEST_PROCESSES
-from labs.processes.spare_capacity import PACE_VARIABLE, SpareCapacity
+from labs.machine import available_resources
+from labs.machine.available_resources import TEST_PROCESSES, TESTS_PER_CORE, THREADED_TEST_PROCESSES
+from labs.machine.spare_capacity import PACE_VARIABLE, SpareCapacity
 from labs.runner.course_overrides import load_course
 from labs.runner.discovery import warn_once
 from labs.runner.disk_plugin import FullDiskPlugin, check_space, prune_after

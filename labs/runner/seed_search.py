@@ -16,7 +16,7 @@ from rich.console import Console
 from rich.text import Text
 
 from labs.cluster.sweep_episode_loop import EpisodeCounts
-from labs.processes import machine_limits
+from labs.machine import machine_limits
 from labs.runner import points_summary, run_suites
 from labs.runner.built_programs import simulated_program
 from labs.runner.discovery import warn_once

@@ -13,9 +13,9 @@ from typing import Any, Final
 
 from common import links
 from labs.cluster import NotInTime, ServerStopped
+from labs.machine.load_monitor import DiskIO
 from labs.processes import leftovers, logs, untrusted_files
 from labs.processes.forkserver_client import ServerProcess
-from labs.processes.load_monitor import DiskIO
 from labs.processes.process_cluster import ProcessCluster, Server, ServerSuspected
 from labs.sandbox import resource_monitor
 from labs.sandbox.confined_forkserver import IMPORTING_MARKER_FILE

@@ -12,10 +12,10 @@ import msgspec
 from labs.building import Build, NotBuilt, ProgressCallback, ignore_progress
 from labs.course import Course
 from labs.course.submission import SubmissionCommand
+from labs.machine.load_monitor import wait_for_tcp_memory
 from labs.processes.forkserver_client import ForkServerPool
 from labs.processes.launcher import Launcher
 from labs.processes.leftovers import jail_prefix
-from labs.processes.load_monitor import wait_for_tcp_memory
 from labs.sandbox import confined_build, toolchains
 from labs.sandbox.confined_build import BuildRequest, BuildResult
 from labs.sandbox.confined_cluster import ConfinedCluster

@@ -26,8 +26,9 @@ from functools import cache
 from typing import Final
 
 from common.links import Endpoint
-from labs.processes import process_control, tcp_table
-from labs.processes.tcp_table import LISTENING
+from labs.machine import tcp_table
+from labs.machine.tcp_table import LISTENING
+from labs.processes import process_control
 from labs.sandbox import linux_api, seccomp
 from labs.sandbox.resource_monitor import BLOCK_SIZE
 

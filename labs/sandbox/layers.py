@@ -14,7 +14,7 @@ from typing import Final, Literal
 import msgspec
 
 from common import platforms
-from labs.processes import machine_limits
+from labs.machine import machine_limits
 from labs.support.exit_status import BadUsage
 from labs.support.paths import python_path
 

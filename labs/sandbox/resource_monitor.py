@@ -17,8 +17,8 @@ from itertools import islice
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from labs.processes.available_resources import cores
-from labs.processes.resource_usage import cpu_clock_of, memory_in, status_of
+from labs.machine.available_resources import cores
+from labs.machine.resource_usage import cpu_clock_of, memory_in, status_of
 from labs.sandbox.limits import Limits, format_size
 
 BLOCK_SIZE: Final = 512

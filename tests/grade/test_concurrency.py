@@ -9,7 +9,7 @@ from labs.grade.ledger.grades import Grade
 from labs.grade.running import concurrency
 from labs.grade.running.concurrency import Parallelism
 from labs.grade.running.grader import GradingResources
-from labs.processes import available_resources
+from labs.machine import available_resources
 
 
 @pytest.mark.parametrize(

@@ -16,8 +16,8 @@ from labs.building import Build, BuildFailed
 from labs.building.source_copy import SourceFiles
 from labs.cluster import ServerStopped
 from labs.course.submission import SubmissionCommand
-from labs.processes import available_resources, control_groups, machine_limits
-from labs.processes.available_resources import ProcessLimit
+from labs.machine import available_resources, control_groups, machine_limits
+from labs.machine.available_resources import ProcessLimit
 from labs.support import disk_space, soft_limits
 from labs.support.clean_environment import GO_CORES_VARIABLE, for_servers
 from labs.support.soft_limits import MIB

@@ -17,10 +17,11 @@ from labs.cluster import Cluster
 from labs.cluster.grading import GradingInfo, Inconclusive
 from labs.course import inherited_course
 from labs.course.manifest import Suite
-from labs.processes import load_monitor, process_cluster, stack_snapshots
+from labs.machine import load_monitor
+from labs.machine.load_monitor import LoadMonitor
+from labs.machine.load_throttle import LoadThrottle
+from labs.processes import process_cluster, stack_snapshots
 from labs.processes.launcher import Launcher
-from labs.processes.load_monitor import LoadMonitor
-from labs.processes.load_throttle import LoadThrottle
 from labs.runner import in_processes, options, process_run
 from labs.runner.graded_item import GradedItem, WorldReport
 from labs.runner.one_test import Runner

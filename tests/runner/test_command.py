@@ -16,7 +16,7 @@ import pytest
 
 from labs import cli
 from labs.course import inherited_course
-from labs.processes import available_resources
+from labs.machine import available_resources
 from labs.runner import options, run_suites
 from tests import commands
 from tests.commands import ROOT, refused

@@ -32,7 +32,7 @@ async def test_{name}(cluster):
     {body}
 """
 HAS_ROOM = """
-from labs.processes import available_resources, spare_capacity
+from labs.machine import available_resources, spare_capacity
 available_resources.TESTS_PER_CORE = 1
 available_resources.cores = lambda: 2
 spare_capacity.SpareCapacity.admits_test = lambda self: {}
@@ -134,7 +134,7 @@ def test_with_x_no_test_starts_after_a_failure(tmp_path):
 def test_a_grading_job_adds_workers_unless_staff_have_chosen_their_number(tmp_path, may_add_workers, expected):
     write_tests(tmp_path, f"await meet(cluster, '{{name}}', {expected - 1})")
     with (tmp_path / "test_them.py").open("a") as file:  # the job's `lab test` imports this file before any test starts
-        file.write("from labs.processes import spare_capacity\n")
+        file.write("from labs.machine import spare_capacity\n")
         file.write("spare_capacity.IdleMeter.idle_cores = lambda self: 1000\n")
         file.write("spare_capacity.has_reserve = lambda processes: True\n")
     (tmp_path / "work/lab1_pbservice").mkdir(parents=True)

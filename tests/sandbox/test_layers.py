@@ -28,7 +28,8 @@ import pytest
 
 from labs import doctor
 from labs.course import inherited_course, read_course
-from labs.processes import process_control, resource_usage, untrusted_files
+from labs.machine import resource_usage
+from labs.processes import process_control, untrusted_files
 from labs.sandbox import (
     confined_forkserver,
     feature_detection,

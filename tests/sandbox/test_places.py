@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 import pytest
 
-from labs.processes import available_resources
+from labs.machine import available_resources
 from labs.sandbox.layers import PROBE_RESULT_ENV_VAR, Layer, ProbeResult
 from tests.building.projects import PROJECTS, TEST, project
 from tests.commands import LAB, ROOT, python

@@ -9,8 +9,8 @@ from typing import Final, NamedTuple
 from labs.course import Course
 from labs.course.submission import commands
 from labs.grade.ledger.grades import Grade
-from labs.processes import available_resources
-from labs.processes.available_resources import (
+from labs.machine import available_resources
+from labs.machine.available_resources import (
     TEST_PROCESSES,
     TESTS_PER_CORE,
     THREADED_TEST_PROCESSES,

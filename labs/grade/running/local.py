@@ -7,8 +7,8 @@ from typing import Final, Protocol
 
 from labs.grade.ledger.facts import Work
 from labs.grade.running.job import GRACE_PERIOD, GradingJob, GradingResult, RunningJob
-from labs.processes.available_resources import cores
-from labs.processes.load_throttle import is_overloaded
+from labs.machine.available_resources import cores
+from labs.machine.load_throttle import is_overloaded
 from labs.scoring.results import Attempt
 
 POLL_INTERVAL: Final = 0.1

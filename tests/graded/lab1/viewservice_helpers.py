@@ -1,7 +1,7 @@
 """Code that the tests of the view service share: simulated servers that only send Pings.
 
 On a busy machine the test may send a Ping late, and the view server then rightly declares that server dead. Such a
-failure does not count (labs/processes/load_monitor.py). But a late reply to a Ping does not prove that the machine is
+failure does not count (labs/machine/load_monitor.py). But a late reply to a Ping does not prove that the machine is
 busy: a wrong view server could answer late on purpose.
 """
 

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 import psutil
 
 from common import platforms
-from labs.processes import control_groups
+from labs.machine import control_groups
 
 TESTS_PER_CORE: Final = 4
 """Run this many tests with real processes on each core. Such tests mostly wait, so a core can run several.

@@ -16,15 +16,15 @@ from unittest.mock import Mock
 import pytest
 
 from common import platforms
-from labs.processes import load_monitor, tcp_table
-from labs.processes.available_resources import cores
-from labs.processes.load_monitor import MAX_DISK_IO_BYTES, MAX_DISK_READ_BYTES, MAX_LAG, Counters, DiskIO, LoadMonitor
-from labs.processes.resource_usage import CpuTimeMeter, SchedulerTimes, scheduler_times_of
+from labs.machine import load_monitor, tcp_table
+from labs.machine.available_resources import cores
+from labs.machine.load_monitor import MAX_DISK_IO_BYTES, MAX_DISK_READ_BYTES, MAX_LAG, Counters, DiskIO, LoadMonitor
+from labs.machine.resource_usage import CpuTimeMeter, SchedulerTimes, scheduler_times_of
 from tests.commands import LIMIT, ROOT
 
 WATCHING = """
 import threading
-from labs.processes.load_monitor import LoadMonitor
+from labs.machine.load_monitor import LoadMonitor
 
 measures = threading.Event()
 watch = LoadMonitor(used=lambda: measures.set() or 0.0)

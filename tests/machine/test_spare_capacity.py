@@ -6,10 +6,10 @@ from types import SimpleNamespace
 import pytest
 
 from common import platforms
-from labs.processes import available_resources, control_groups, spare_capacity
-from labs.processes.available_resources import ProcessLimit
-from labs.processes.control_groups import ControlGroup
-from labs.processes.spare_capacity import SpareCapacity
+from labs.machine import available_resources, control_groups, spare_capacity
+from labs.machine.available_resources import ProcessLimit
+from labs.machine.control_groups import ControlGroup
+from labs.machine.spare_capacity import SpareCapacity
 
 GIB = 2**30
 

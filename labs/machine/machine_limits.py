@@ -20,7 +20,7 @@ from typing import Final
 import psutil
 
 from common import platforms
-from labs.processes import available_resources, control_groups
+from labs.machine import available_resources, control_groups
 from labs.support import disk_space, soft_limits
 from labs.support.clean_environment import GO_CORES_VARIABLE
 from labs.support.exit_status import LimitReached

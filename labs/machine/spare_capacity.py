@@ -18,8 +18,8 @@ from typing import Final, NamedTuple
 
 import psutil
 
-from labs.processes import available_resources, control_groups
-from labs.processes.available_resources import TEST_MEMORY, TEST_PROCESSES
+from labs.machine import available_resources, control_groups
+from labs.machine.available_resources import TEST_MEMORY, TEST_PROCESSES
 
 PACE_VARIABLE: Final = "LAB_PACE_FD"
 """`lab grade` sets this environment variable to a `pace_file` for those of its jobs that may run extra tests."""

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
-from labs.processes import load_throttle
-from labs.processes.load_throttle import MAX_WAIT_SECONDS, LoadThrottle
+from labs.machine import load_throttle
+from labs.machine.load_throttle import MAX_WAIT_SECONDS, LoadThrottle
 
 
 @pytest.mark.parametrize(

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from labs.processes import available_resources
-from labs.processes.control_groups import Quota, groups_of, quota_of
+from labs.machine import available_resources
+from labs.machine.control_groups import Quota, groups_of, quota_of
 
 
 @pytest.mark.parametrize(

@@ -37,9 +37,9 @@ from collections.abc import Callable
 from typing import Final, NamedTuple
 
 from common import platforms
-from labs.processes import tcp_table
-from labs.processes.available_resources import cores
-from labs.processes.resource_usage import SchedulerTimes
+from labs.machine import tcp_table
+from labs.machine.available_resources import cores
+from labs.machine.resource_usage import SchedulerTimes
 
 SAMPLE_INTERVAL: Final = 0.05
 """Seconds between two measurements of the delay."""
