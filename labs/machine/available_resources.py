@@ -21,10 +21,26 @@ TEST_MEMORY: Final = 250 * 2**20
 """Memory for one running test with its servers, in bytes. Most tests need half of it."""
 HARNESS_MEMORY: Final = 100 * 2**20
 """Memory for the rest of the harness, in bytes."""
-TEST_PROCESSES: Final = 60
-"""The processes and threads of a large test, with its servers in Python."""
-THREADED_TEST_PROCESSES: Final = 300 if platforms.LINUX else TEST_PROCESSES
-"""The same with servers in another language. In Go, each has about seven threads, which only Linux counts."""
+HARNESS_THREADS: Final = 4 + min(32, (os.cpu_count() or 1) + 4)
+"""The threads that the harness and its fork server start for one test. The sandbox also uses asyncio's thread pool."""
+SERVER_THREADS: Final = {"python": 2, "go": 10}
+OTHER_SERVER_THREADS: Final = 30
+"""The threads of one server, by its language, with the one that makes its connections in the sandbox.
+
+The number for other languages is an estimate for Java.
+"""
+LARGE_TEST_SERVERS: Final = 25
+"""Tests that run side by side each get room for this many servers and clerks. Few tests have more."""
+
+
+def processes_of_test(language: str = "python", servers: int = LARGE_TEST_SERVERS) -> int:
+    """Estimate how many processes a test with this many servers and clerks needs. On Linux, threads count, too."""
+    threads = SERVER_THREADS.get(language if platforms.LINUX else "python", OTHER_SERVER_THREADS)
+    return HARNESS_THREADS + servers * threads
+
+
+TEST_PROCESSES: Final = processes_of_test()
+"""The estimate for servers in Python."""
 
 
 class ProcessLimit(NamedTuple):

@@ -21,6 +21,7 @@ import psutil
 
 from common import platforms
 from labs.machine import available_resources, control_groups
+from labs.machine.available_resources import processes_of_test
 from labs.support import disk_space, soft_limits
 from labs.support.clean_environment import GO_CORES_VARIABLE
 from labs.support.exit_status import LimitReached
@@ -30,14 +31,6 @@ DISK_IS_FULL: Final = f"{PREFIX}disk space is reached: the disk is full, or your
 
 MAX_SERVERS: Final = 40
 """The largest tests have this many servers and clerks."""
-HARNESS_THREADS: Final = 4 + min(32, (os.cpu_count() or 1) + 4)
-"""The threads that the harness and its fork server start for one test. The sandbox also uses asyncio's thread pool."""
-SERVER_THREADS: Final = {"python": 2, "go": 10}
-OTHER_SERVER_THREADS: Final = 30
-"""The threads of one server, by its language, with the one that makes its connections in the sandbox.
-
-The number for other languages is an estimate for Java.
-"""
 AMPLE_PROCESSES: Final = 4096
 """If this many more processes may start, only a fork bomb reaches the limit."""
 M_ARENA_MAX: Final = -8
@@ -67,18 +60,13 @@ def limits(language: str = "python") -> list[Limit]:
     """Return the limits that this machine sets, with the needs of a solution in this language."""
     found = []
     if processes := _process_limit():
-        need = Need(harness=HARNESS_THREADS, server=processes_of_test(language, MAX_SERVERS))
+        need = Need(harness=available_resources.HARNESS_THREADS, server=processes_of_test(language, MAX_SERVERS))
         found.append(Limit("processes", processes.name, processes.limit, need, processes.used))
     found += soft_limits.finite(language)
     if (memory := control_groups.own_quota().memory) < psutil.virtual_memory().total:
         needed = available_resources.HARNESS_MEMORY + available_resources.TEST_MEMORY
         found.append(Limit("memory", "the container's memory.max", memory, Need(needed, needed, "MiB", MIB)))
     return found
-
-
-def processes_of_test(language: str, servers: int) -> int:
-    """Return how many processes and threads a test with this many servers and clerks needs."""
-    return HARNESS_THREADS + servers * SERVER_THREADS.get(language, OTHER_SERVER_THREADS)
 
 
 def _process_limit() -> available_resources.ProcessLimit | None:

@@ -14,9 +14,17 @@ import pytest
 from labs.building.go_simulation_build import toolchain
 from labs.course.manifest import Suite
 from labs.course.submission import CONFIG_FILE as LAB_TOML
-from labs.course.submission import check_given_files, check_runnable, commands, module_path, packages, unused_changes
+from labs.course.submission import (
+    check_given_files,
+    check_runnable,
+    commands,
+    language_of,
+    module_path,
+    packages,
+    unused_changes,
+)
 from labs.machine import available_resources
-from labs.machine.available_resources import TEST_PROCESSES, TESTS_PER_CORE, THREADED_TEST_PROCESSES
+from labs.machine.available_resources import TESTS_PER_CORE
 from labs.machine.spare_capacity import PACE_VARIABLE, SpareCapacity
 from labs.runner.course_overrides import load_course
 from labs.runner.discovery import warn_once
@@ -287,8 +295,7 @@ def _workers(options: TestOptions, tests: int) -> _WorkerCounts:
 
 def _processes(options: TestOptions) -> int:
     """Return how many processes and threads a test of the submission may need."""
-    is_python = not (options.submission and commands(options.course, options.submission))
-    return TEST_PROCESSES if is_python else THREADED_TEST_PROCESSES
+    return available_resources.processes_of_test(language_of(options.course, options.submission))
 
 
 def _spare_capacity(options: TestOptions) -> SpareCapacity | None:

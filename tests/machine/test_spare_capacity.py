@@ -122,7 +122,7 @@ def test_a_quarter_of_a_container_stays_free(machine, files, has_room):
 
 def test_servers_with_many_threads_need_more_room(machine):
     machine.write({"pids.max": 1000, "pids.current": 500})
-    assert machine.admitted(SpareCapacity(processes=available_resources.THREADED_TEST_PROCESSES)) == 0
+    assert machine.admitted(SpareCapacity(processes=available_resources.processes_of_test("go"))) == 0
 
 
 def test_memory_that_other_programs_use_is_not_free(machine):

@@ -33,7 +33,7 @@ GO_HAS_NO_THREAD = "runtime: failed to create new OS thread (have 3 already; err
 def machine(monkeypatch):
     """Return a function that pretends that this machine has only the given limits."""
 
-    monkeypatch.setattr(machine_limits, "HARNESS_THREADS", 10)
+    monkeypatch.setattr(available_resources, "HARNESS_THREADS", 10)
 
     def pretend(processes=None, memory=float("inf"), **limits):
         values = {getattr(resource, f"RLIMIT_{name.upper()}"): value for name, value in limits.items()}

@@ -7,14 +7,14 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from labs.course import Course
-from labs.course.submission import commands
+from labs.course.submission import language_of
 from labs.grade.ledger.grades import Grade
 from labs.machine import available_resources
 from labs.machine.available_resources import (
     TEST_PROCESSES,
     TESTS_PER_CORE,
-    THREADED_TEST_PROCESSES,
     max_parallel_tests,
+    processes_of_test,
 )
 from labs.support.exit_status import BadUsage
 
@@ -44,11 +44,11 @@ class Parallelism(NamedTuple):
 
 def processes_of_tests(course: Course, submissions: Iterable[Path]) -> int:
     """Return how many processes and threads a test of one of these submissions may need."""
+    languages = {"python"}
     for folder in submissions:
         with suppress(BadUsage):  # none of its tests will run, and its grade will show this error
-            if commands(course, folder):
-                return THREADED_TEST_PROCESSES
-    return TEST_PROCESSES
+            languages.add(language_of(course, folder))
+    return max(map(processes_of_test, languages))
 
 
 def choose_parallelism(
