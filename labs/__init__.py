@@ -28,7 +28,9 @@ Students' commands:
 * `scoring`: The points of a test, and how certain its result is. `grade` adds up the points for a class.
 * `story`: Explains a failed run: the events about its subject, and the state table at the failure.
 * `report`: The page that shows a run, with a diagram of each failure.
-* `runner`: `lab test` finds graded tests, runs them and shows the results.
+* `catalogue`: Which graded tests exist: their names, their order and their points.
+* `runner`: `lab test` runs graded tests and shows the results.
+* `watch`: `lab test --watch` runs the tests again after each change.
 * `repl`: The prompt of `lab debug` and `lab up`: its commands, completion and help.
 * `debugger`: The commands `lab debug`, `lab shrink` and `lab replay` for simulated runs.
 * `live`: `lab up` starts a live cluster to play with.

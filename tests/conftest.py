@@ -21,9 +21,9 @@ from typing import Any
 import pytest
 
 from common.main import new_event_loop
+from labs.catalogue.order import long_first_shares
 from labs.cluster.grading import grading_info_of
 from labs.course import read_course
-from labs.runner.order import long_first_shares
 from labs.runner.pytest_plugin import variant_of
 from labs.simulation import worker_pool
 from labs.support.explanation_errors import STRICT_VARIABLE

@@ -15,9 +15,9 @@ import time
 from typing import Any, Final
 
 from labs.benchmark.metrics import BenchmarkOptions, Metric, command
+from labs.catalogue.discovery import graded_items
 from labs.cluster import Clerk, Cluster
 from labs.course import read_course
-from labs.runner.discovery import graded_items
 from labs.simulation import determinism_guard
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome, run

@@ -69,8 +69,8 @@ def shrink(course: Course, **options: Any) -> int:
 
 def _with_shown_failure(course: Course, options: dict[str, Any]) -> tuple[Course, dict[str, Any]]:
     """Return the course and the options that repeat the latest failure. Options that the user has typed stay."""
+    from labs.catalogue.selection import select_one
     from labs.debugger import shown_run
-    from labs.runner.selection import select_one
 
     record, shown = shown_run.latest_failure()
     if record.course and record.course != str(course.file):

@@ -57,10 +57,12 @@ def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int
     lab test viewservice --world sim --seed 1742                 repeat one of them
     lab test viewservice --world sim --for 5m                    look for rare failures for five minutes
     """
+    chosen = TestOptions(**options)
     if lists:
-        from labs.runner.selection import titles
+        from labs.catalogue.selection import titles
+        from labs.runner.selected_tests import select_for
 
-        click.echo("\n".join(titles(TestOptions(**options))))
+        click.echo("\n".join(titles(chosen.course, select_for(chosen))))
         return EXIT_PASSED
     if watch and seconds:
         raise BadUsage("choose either --watch or --for")
@@ -69,10 +71,9 @@ def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int
 
         handout_notices.show(options["course"], options["targets"], options["submission"])
     if watch:
-        from labs.runner import watch_mode
+        from labs.watch import watch_mode
 
-        return watch_mode.watch(TestOptions(**options))
-    chosen = TestOptions(**options)
+        return watch_mode.watch(chosen)
     with gc_freeze_after():
         if chosen.world == "sim" and not seconds:
             from labs.simulation import worker_pool

@@ -61,7 +61,7 @@ RULE_ID: Final = re.compile(r"[A-Z]\d+")
 
 
 class CourseSettings(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The content of `course.toml`. `labs.runner.course_overrides` applies the settings about tests."""
+    """The content of `course.toml`. `labs.catalogue.course_overrides` applies the settings about tests."""
 
     labs: Annotated[tuple[str, ...], msgspec.Meta(min_length=1)] = ()
     """Names of labs that come with the harness, and folders of others. By default, all that come with the harness."""

@@ -13,15 +13,16 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from labs.catalogue.graded_item import GradedItem
+from labs.catalogue.selection import select_one
 from labs.debugger.fault_descriptions import random_faults
 from labs.debugger.fault_search import FaultSearch
 from labs.debugger.program_shrinking import shrink_program
 from labs.debugger.schedule_files import Schedule, job_of, run
 from labs.debugger.shrinking_state import Budget
+from labs.runner import repeat_commands
 from labs.runner.failure_artifacts import failure_of, header_of_simulation, save_artifacts
-from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
-from labs.runner.selection import select_one
 from labs.scoring.results import Failure
 from labs.simulation.errors import Runaway
 from labs.simulation.job import SimJob
@@ -68,14 +69,14 @@ def _replace_run(
 ) -> Failure | None:
     """Play a shrunk program with a trace. If it fails again, its files replace those of the original `failure`."""
     (seed,) = job.seeds
-    folder, replay = Path(failure.folder), item.replay(options, "sim", seed)
+    folder, replay = Path(failure.folder), repeat_commands.replay(item, options, "sim", seed)
     job = replace(job, header=header_of_simulation(item, seed, replay, job.go))
     with TemporaryDirectory(dir=folder.parent) as scratch:
         outcome = run(worker, job, None, Path(scratch))
         if outcome.status != "failed":
             return None
         shorter = failure_of(item, outcome, replay, failure.folder)
-        shorter.debug = item.debug(options, seed)
+        shorter.debug = repeat_commands.debug(item, options, seed)
         new_folder = Path(scratch, str(seed))
         save_artifacts(outcome, new_folder, shorter)
         folder.rename(Path(scratch, "original"))

@@ -12,14 +12,15 @@ from msgspec.structs import replace as replace_fields
 from rich.console import Console
 from rich.text import Text
 
+from labs.catalogue.graded_item import GradedItem
+from labs.catalogue.selection import select_one
 from labs.course import Course
 from labs.debugger.schedule_files import CHANGED_RUN_NOTE, Schedule, job_of, run
 from labs.debugger.session import CommandRefused, DebugSession
 from labs.debugger.shell import NO_GO_VARIABLES_MESSAGE, Shell
 from labs.debugger.worker_client import DebugWorkerClient
 from labs.repl.loop import run_repl
-from labs.runner.graded_item import NOT_TRIGGERED_NOTE, GradedItem
-from labs.runner.selection import select_one
+from labs.runner.attempts import NOT_TRIGGERED_NOTE
 from labs.simulation.job import SimJob
 from labs.simulation.worker_pool import SimWorker
 from labs.support.exit_status import BadUsage

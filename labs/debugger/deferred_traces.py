@@ -17,13 +17,13 @@ import msgspec
 from msgspec.structs import replace
 from rich.console import Console
 
+from labs.catalogue.graded_item import GradedItem
+from labs.catalogue.selection import select_one
 from labs.course import Course, activate_course
 from labs.debugger.schedule_files import job_of
 from labs.runner.code_versions import CodeVersions
 from labs.runner.failure_artifacts import failure_of, header_of_simulation, save_artifacts
-from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
-from labs.runner.selection import select_one
 from labs.simulation.errors import Runaway
 from labs.simulation.job import BusySince, SimJob
 from labs.simulation.one_run import Outcome

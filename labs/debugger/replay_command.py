@@ -7,6 +7,7 @@ from rich.console import Console
 
 from labs.course import Course
 from labs.debugger.schedule_files import CHANGED_RUN_NOTE, Schedule, describe_counts, listing
+from labs.runner import repeat_commands
 from labs.runner.failure_artifacts import failure_of, save_artifacts
 from labs.runner.options import TestOptions
 from labs.support.exit_status import EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_PASSED, BadUsage
@@ -54,7 +55,7 @@ def replay(course: Course, file: Path, submission: Path | None = None, out: Path
         if schedule.failure and outcome.digest != schedule.digest:
             options = TestOptions(course=course, submission=submission, patience=schedule.patience)
             console.print("\nChanged code can take another path, and still be wrong. To look for another failure:")
-            console.print(f"search  {item.search(options)}")
+            console.print(f"search  {repeat_commands.search(item, options)}")
         return EXIT_PASSED
     logs = [f"\n{name} wrote\n{tail}" for name, tail in failure.logs.items()]
     stuck = f"\n{failure.hang_report}" if failure.hang_report else ""

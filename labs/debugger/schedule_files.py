@@ -15,14 +15,15 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
+from labs.catalogue.discovery import warn_once
+from labs.catalogue.graded_item import GradedItem
+from labs.catalogue.selection import select_one
 from labs.course import Course
 from labs.course.submission import check_runnable
 from labs.runner.built_programs import simulated_program
-from labs.runner.discovery import warn_once
 from labs.runner.failure_artifacts import header_of_simulation
-from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
-from labs.runner.selection import select_one
+from labs.runner.sim_jobs import job_for
 from labs.simulation.choices import DELAY_PREFIX, DISK_PREFIX, FATE_PREFIX, INFINITE_DELAY, LOCK_PREFIX, Choice
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome
@@ -129,7 +130,7 @@ def job_of(course: Course, item: GradedItem, seed: int, submission: Path | None,
         check_runnable(course, submission, item.suite.package, "sim")
     options = TestOptions(course=course, submission=submission, patience=patience)
     go = simulated_program(options, item.suite.package, warn_once)
-    return item.job(options, [seed], go=go, record_choices=True, header=header_of_simulation(item, seed, "", go))
+    return job_for(item, options, [seed], go=go, record_choices=True, header=header_of_simulation(item, seed, "", go))
 
 
 def run(worker: SimWorker, job: SimJob, choices: Sequence[Choice] | None, folder: Path | None = None) -> Outcome:

@@ -5,10 +5,10 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from labs.catalogue.graded_item import GradedItem
 from labs.debugger.auto_shrink import SCHEDULE_FILE
 from labs.debugger.schedule_files import Schedule, job_of, run
-from labs.runner import open_failures
-from labs.runner.graded_item import GradedItem
+from labs.runner import open_failures, repeat_commands
 from labs.runner.open_failures import SavedRecord, ShownFailure
 from labs.runner.options import TestOptions
 from labs.simulation.worker_pool import SimWorker
@@ -63,7 +63,7 @@ def choose(runs: list[ShownRun], shown: ShownFailure, test: GradedItem, options:
         return failing
     raise BadUsage(
         "the latest failure was in real processes, which cannot be repeated. "
-        f"First find it in the simulation: {test.search(options)}"
+        f"First find it in the simulation: {repeat_commands.search(test, options)}"
     )
 
 

@@ -17,11 +17,11 @@ from typing import Final
 from msgspec.structs import replace
 from rich.console import Console
 
+from labs.catalogue.selection import select_one
 from labs.course import Course
 from labs.debugger.program_shrinking import shrink_program
 from labs.debugger.schedule_files import Schedule, describe_counts, job_of, kind_of, listing, run
 from labs.debugger.shrinking_state import Budget, Shrinker, without
-from labs.runner.selection import select_one
 from labs.simulation.choices import Choice
 from labs.simulation.one_run import Outcome
 from labs.simulation.worker_pool import SimWorker

@@ -9,6 +9,7 @@ from rich.table import Table
 from rich.text import Text
 
 from labs.archives import unpacking
+from labs.catalogue.selection import catalogue
 from labs.course import Course
 from labs.grade import choose_hand_in, compare_choices, corrections, deadline_options, grade_command, missing_labs
 from labs.grade.deadline_options import DeadlineOptions
@@ -35,7 +36,6 @@ from labs.grade.output.summary import show_decisions, show_held, times_of
 from labs.grade.running.grader import Grader, GradingResources, make_console
 from labs.grade.running.submission_store import active_folder, swap_files
 from labs.grade.student_lookup import NameResolver
-from labs.runner.selection import catalogue
 from labs.scoring.results import Attempt
 from labs.support.exit_status import EXIT_INCONCLUSIVE, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, interruptible
 from labs.support.text import printable, printable_line

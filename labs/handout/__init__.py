@@ -16,14 +16,14 @@ from tempfile import TemporaryDirectory
 from typing import Any, Final
 
 from labs import starter
+from labs.catalogue.course_overrides import load_course
+from labs.catalogue.discovery import check_stages, check_tests
 from labs.course import Course
 from labs.course.manifest import MANIFEST_FILE, Lab
 from labs.course.version_hash import version
 from labs.handout.course_files import add_course, lab_folder
 from labs.handout.guides import add_guides
 from labs.handout.publishing import check_folder, publish
-from labs.runner.course_overrides import load_course
-from labs.runner.discovery import check_stages, check_tests
 from labs.starter import Language
 from labs.starter.official_files import save_originals
 from labs.support import paths

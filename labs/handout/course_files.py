@@ -13,12 +13,12 @@ import msgspec
 import tomli_w
 
 from labs import starter
+from labs.catalogue.course_overrides import course_tests
+from labs.catalogue.discovery import graded_items
 from labs.course import COURSE_FILE, Course, built_in_labs, editions, helper_imports
 from labs.course.assignment_pages import has_passages
 from labs.course.manifest import MANIFEST_FILE, Lab
 from labs.handout.guides import for_handout
-from labs.runner.course_overrides import course_tests
-from labs.runner.discovery import graded_items
 from labs.scoring.results import round_points
 from labs.starter import Language
 from labs.starter.adapt_assignments import copy_for, copy_unadapted

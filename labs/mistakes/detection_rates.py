@@ -16,17 +16,17 @@ from functools import partial
 from pathlib import Path
 from typing import Final, Literal
 
+from labs.catalogue.course_overrides import course_tests
+from labs.catalogue.discovery import graded_items
+from labs.catalogue.graded_item import GradedItem
+from labs.catalogue.name_resolution import resolve_name
+from labs.catalogue.selection import select_one
 from labs.course import Course, inherited_course
 from labs.course.mistakes import Mistake, plant
 from labs.mistakes import confidence_bounds
 from labs.mistakes.trial import Trial, TrialRun, trial_of
 from labs.processes import process_control
-from labs.runner.course_overrides import course_tests
-from labs.runner.discovery import graded_items
-from labs.runner.graded_item import GradedItem
-from labs.runner.name_resolution import resolve_name
 from labs.runner.options import TestOptions
-from labs.runner.selection import select_one
 from labs.sandbox.policy import Sandbox
 from labs.simulation.worker_pool import MIN_SEEDS_FOR_REPEAT_CHECK
 from labs.support.exit_status import BadUsage

@@ -17,6 +17,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
+from labs.catalogue.graded_item import GradedItem
+from labs.catalogue.selection import select, select_one
 from labs.course import Course, inherited_course
 from labs.course.conditions import holds
 from labs.course.freedoms import Freedom, combine, load_all, merged, solution_folders, write_solution
@@ -27,9 +29,8 @@ from labs.mistakes.detection_rates import World
 from labs.mistakes.trial import TrialRun
 from labs.processes import leftovers
 from labs.processes.shutdown_signals import defer_interrupt
-from labs.runner.graded_item import GradedItem
+from labs.runner import repeat_commands
 from labs.runner.options import TestOptions
-from labs.runner.selection import select, select_one
 from labs.sandbox.limits import Limits
 from labs.sandbox.policy import Sandbox
 from labs.support.exit_status import EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_PASSED, BadUsage, interruptible
@@ -272,7 +273,7 @@ def _show(options: FreedomsOptions, candidate: Candidate, kept_run: Run, number:
         if item.key in candidate.not_passed:
             result = candidate.not_passed[item.key]
             print(f"  {item.key} {result.status}: {detection_rates.message_summary(result.message)}")
-            replay = item.replay(replay_options, "process" if options.sandbox else "sim", result.seed)
+            replay = repeat_commands.replay(item, replay_options, "process" if options.sandbox else "sim", result.seed)
             print(f"    {replay}", flush=True)
 
 

@@ -17,6 +17,7 @@ from rich.progress_bar import ProgressBar
 from rich.table import Table
 from rich.text import Text
 
+from labs.catalogue.selection import select
 from labs.course import Course
 from labs.course.mistakes import Mistake, MistakeKind, load_all, load_kinds
 from labs.machine.available_resources import cores
@@ -29,7 +30,6 @@ from labs.mistakes.matrix_table import tables
 from labs.processes import leftovers
 from labs.processes.shutdown_signals import defer_interrupt
 from labs.runner.display import Terminal
-from labs.runner.selection import select
 from labs.sandbox.limits import Limits
 from labs.sandbox.policy import Sandbox
 from labs.support.exit_status import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, interruptible

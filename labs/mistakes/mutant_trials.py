@@ -12,12 +12,13 @@ from typing import Final, NamedTuple
 
 import msgspec
 
+from labs.catalogue.selection import select_one
 from labs.course import inherited_course
 from labs.mistakes.detection_rates import message_summary
 from labs.mistakes.mutated_solution import Solution
 from labs.mistakes.trial import NoVerdict, trial_of
 from labs.runner.options import TestOptions
-from labs.runner.selection import select_one
+from labs.runner.sim_jobs import job_for
 from labs.simulation import determinism_guard, worker
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome, run
@@ -81,7 +82,7 @@ def observe(solution: Solution, test: str, seeds: int) -> BaselineRuns:
     """Run a test on the unchanged solution, with at most `MAX_SAME_RUNS` seeds. Raises `BadUsage`."""
     item = select_one(inherited_course(), test)
     options = TestOptions(course=inherited_course(), submission=solution.submission)
-    job = item.job(options, range(1, min(seeds, MAX_SAME_RUNS) + 1))
+    job = job_for(item, options, range(1, min(seeds, MAX_SAME_RUNS) + 1))
     outcomes = _run_unchanged(test, job)
     functions: set[tuple[str, int]] = set()
     function, rules = worker.load(job)
@@ -102,7 +103,7 @@ def first_failure(job: MutantJob, seeds: int, inside: Path) -> MutantVerdict:
     if job.solution.submission and verdict.test and verdict.seed > len(job.tests[verdict.test]):
         options = TestOptions(course=inherited_course(), submission=job.solution.submission)
         item = select_one(options.course, verdict.test)
-        _run_unchanged(verdict.test, item.job(options, [verdict.seed], digests=False))
+        _run_unchanged(verdict.test, job_for(item, options, [verdict.seed], digests=False))
     return verdict
 
 

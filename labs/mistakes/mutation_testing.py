@@ -16,14 +16,14 @@ from typing import Final, NamedTuple, TypeVar
 import msgspec
 from rich.progress import track
 
+from labs.catalogue import selection
+from labs.catalogue.graded_item import GradedItem
 from labs.course import inherited_course
 from labs.course.mistakes import Mistake, changed_files, load
 from labs.mistakes.detection_rates import worker_pool
 from labs.mistakes.mutant_trials import MutantJob, MutantVerdict, first_failure, observe
 from labs.mistakes.mutated_solution import Solution, short_hash
 from labs.mistakes.mutations import Mutant, mutants
-from labs.runner import selection
-from labs.runner.graded_item import GradedItem
 from labs.support import jsonlines
 from labs.support.exit_status import EXIT_FAILED, EXIT_PASSED, BadUsage
 from labs.support.paths import command, root

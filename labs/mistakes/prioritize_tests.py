@@ -12,14 +12,15 @@ from typing import Final
 import psutil
 import tomli_w
 
+from labs.catalogue.discovery import graded_items
+from labs.catalogue.graded_item import GradedItem
+from labs.catalogue.order import ORDER_FILE
 from labs.course import Course
 from labs.course.manifest import Lab
 from labs.course.mistakes import Mistake, load_all
 from labs.mistakes.detection_rates import expected_tests
-from labs.runner.discovery import graded_items
-from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
-from labs.runner.order import ORDER_FILE
+from labs.runner.sim_jobs import job_for
 from labs.simulation.worker_pool import SimWorker
 from labs.support.exit_status import EXIT_PASSED, BadUsage
 from labs.support.paths import display_path
@@ -87,7 +88,7 @@ def _seconds(course: Course, worker: SimWorker, item: GradedItem) -> float:
         return float(sum(child.cpu_times().user for child in psutil.Process().children()))
 
     before = cpu_seconds()
-    (outcome,) = worker.run(item.job(TestOptions(course=course), [1], digests=False))
+    (outcome,) = worker.run(job_for(item, TestOptions(course=course), [1], digests=False))
     if outcome.is_wrong:
         raise BadUsage(f"the reference solution fails {item.key} in the simulation. Correct that first")
     return cpu_seconds() - before

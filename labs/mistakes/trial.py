@@ -12,10 +12,11 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 
+from labs.catalogue.graded_item import GradedItem
 from labs.course.mistakes import Mistake, plant
-from labs.runner.graded_item import GradedItem
 from labs.runner.one_test import Runner
 from labs.runner.options import TestOptions
+from labs.runner.sim_jobs import job_for
 from labs.sandbox.confined_launcher import ConfinedLauncher
 from labs.sandbox.policy import Sandbox
 from labs.scoring.results import Cause, Status
@@ -72,7 +73,7 @@ class Trial:
             began = time.monotonic()
 
     def _simulate(self, item: GradedItem, seeds: Sequence[int], job: Any) -> Iterator[tuple[TrialRun, Cause]]:
-        for outcome in self._worker.run(item.job(self._options, seeds, failed_twice=False, **job)):
+        for outcome in self._worker.run(job_for(item, self._options, seeds, failed_twice=False, **job)):
             yield TrialRun(outcome.seed, outcome.status, outcome.message, 0.0, outcome.digest), outcome.finding.cause
 
     def _in_processes(self, item: GradedItem, seeds: Sequence[int]) -> Iterator[tuple[TrialRun, Cause]]:

@@ -21,6 +21,9 @@ from typing import Final
 
 import msgspec
 
+from labs.catalogue.course_overrides import course_tests, load_course
+from labs.catalogue.discovery import graded_items
+from labs.catalogue.graded_item import GradedItem
 from labs.cluster.grading import run_graded_test
 from labs.cluster.verdicts import judge, status_of
 from labs.course import Course, inherited_course
@@ -30,9 +33,6 @@ from labs.processes import shutdown_signals
 from labs.processes.launcher import Launcher
 from labs.processes.process_cluster import ProcessCluster
 from labs.runner.built_programs import Program, ProgramCache
-from labs.runner.course_overrides import course_tests, load_course
-from labs.runner.discovery import graded_items
-from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
 from labs.sandbox.confined_launcher import ConfinedLauncher
 from labs.sandbox.emulated_launcher import EmulatedLauncher

@@ -1,19 +1,16 @@
 """The runner: `lab test` finds the graded tests, runs them in either world, and shows the results.
 
 * `options`: The options of `lab test`. No other module declares them.
-* `discovery`: Decides what a graded test is, and checks the files of tests before anything runs.
-* `name_resolution`: The names of tests. `course_overrides` resolves the names in `course.toml`, and `selection` those
-  in a command.
-* `keyword_expression`: The parser for the expressions of `-k`.
+* `selected_tests`: The tests that these options select.
 * `run_suites`: Starts pytest on the selected tests, and writes the results.
 * `dispatcher`: Runs tests side by side, each in a `forked_worker`.
 * `built_programs`: The built servers of a submission. `prebuild_plugin` builds them before the first test.
 * `disk_plugin`: Stops a run if the disk is full, and prunes `runs` afterwards.
-* `parametrization`: The runs of a test in each world. `order` decides which tests run first.
+* `parametrization`: The runs of a test in each world.
 * `pytest_plugin`: Makes pytest run a graded test in real processes, in the simulation, or in both.
 * `pytest_options`, `pytest_selection`: The options of that plugin, and the tests that it lets plain `pytest` collect.
 * `pytest_entry`: Loads that plugin if plain `pytest` is run on graded tests, and leaves other projects alone.
-* `graded_item`: A test, the commands that repeat it, and its result.
+* `attempts`: The result of a test. `repeat_commands` repeat its run, and `sim_jobs` simulate it.
 * `one_test`: Runs one test, with `in_processes` and `process_run`, or with `in_simulation` and `seed_budget`.
 * `failure_artifacts`: Describes a failed run, and saves its logs, trace and history.
 * `display`: The terminal while the tests run. `progress_file` supplies the state of running tests.
@@ -23,9 +20,6 @@
 * `code_versions`: Tells that record whether the code has changed.
 * `lower_services`: After a failure, checks the services that the failing one uses.
 * `captured_output`: What the servers wrote, for `lab test -s`.
-* `watch_mode`: `lab test --watch` runs the tests again after each change. `watch_files` finds the changes, `watch_plan`
-  chooses the runs, `watch_terminal` reads the keys, and `watch_children` starts the runs, the pager and the debugger.
-  `watch_hints` has the hints of each stage.
 * `seed_search`: `lab test --for` simulates the tests with new seeds for a given time, to find rare failures.
 
 How it works, and why:
@@ -41,6 +35,4 @@ How it works, and why:
 * Recording all messages needs a proxy (a "tap") on every link, which costs CPU time. So tests first run without
   taps, and a test that failed runs once more with taps. The second run does not change the result. A test that
   hung does not run again: the lines at which its servers wait explain it.
-* `--watch` starts a new process for each run, so nothing of one run can affect the next. A change ends the current
-  run, because its result would be about old code.
 """

@@ -5,11 +5,13 @@ from typing import Any, Final, NamedTuple
 
 from labs.building import BuildFailed, NotBuilt, ProgressCallback, diagnosis
 from labs.building.go_simulation_build import build_for_simulation
+from labs.catalogue.graded_item import GradedItem, World
 from labs.course.submission import SubmissionCommand, commands
 from labs.go.simulated_program import GoProgram
 from labs.machine import machine_limits
 from labs.processes.launcher import Launcher
-from labs.runner.graded_item import GradedItem, World, WorldReport
+from labs.runner import repeat_commands
+from labs.runner.attempts import WorldReport
 from labs.runner.options import TestOptions
 from labs.scoring.results import Failure
 from labs.support import soft_limits
@@ -38,7 +40,7 @@ class Program(NamedTuple):
 
     def not_built(self, item: GradedItem, options: TestOptions, world: World, seed: int, folder: Path) -> WorldReport:
         """Return the result of a test that cannot run, because this program could not be built."""
-        failure = Failure(self.error, seed, item.replay(options, world, seed), str(folder))
+        failure = Failure(self.error, seed, repeat_commands.replay(item, options, world, seed), str(folder))
         if not self.has_verdict:
             failure.cause = "machine limit" if self.error.startswith(soft_limits.PREFIX) else "not built"
             return WorldReport("inconclusive", 1, [], failure, undecided=1)

@@ -5,10 +5,10 @@ from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
+from labs.catalogue.graded_item import GradedItem
 from labs.course import Course, helper_imports, lab_files
 from labs.course.given_files import files_in
 from labs.course.manifest import Suite
-from labs.runner.graded_item import GradedItem
 from labs.support.paths import HANDOUT_CHECKSUMS, root
 
 

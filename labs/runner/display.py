@@ -20,9 +20,9 @@ from rich.progress_bar import ProgressBar
 from rich.table import Table
 from rich.text import Text
 
+from labs.catalogue.graded_item import GradedItem
 from labs.machine import machine_limits
 from labs.runner import captured_output, failure_text, points_summary
-from labs.runner.graded_item import GradedItem
 from labs.runner.in_simulation import SeedsInterrupted
 from labs.runner.last_screen import FinishedRun, LastScreen, Simplifier, gets_ctrl_c
 from labs.runner.open_failures import Record

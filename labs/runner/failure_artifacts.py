@@ -7,12 +7,12 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
+from labs.catalogue.graded_item import GradedItem, World
 from labs.cluster import hang_report, log_warnings
 from labs.course import given_files
 from labs.course.tracebacks import location_in_log
 from labs.go.hint_translation import translate_hint
 from labs.go.simulated_program import GoProgram
-from labs.runner.graded_item import GradedItem, World
 from labs.scoring.results import Failure, Status
 from labs.scoring.server_errors import with_server_error
 from labs.simulation.one_run import Outcome

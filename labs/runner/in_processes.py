@@ -12,6 +12,7 @@ from typing import Final
 
 from common import platforms
 from common.main import STAMP_OUTPUT
+from labs.catalogue.graded_item import GradedItem
 from labs.cluster import sweep_episode_loop
 from labs.course.submission import module_path
 from labs.go.hint_translation import translate_hint
@@ -20,10 +21,10 @@ from labs.machine.load_monitor import wait_for_ports
 from labs.machine.load_throttle import LoadThrottle
 from labs.processes.launcher import Launcher
 from labs.processes.shutdown_signals import run
-from labs.runner import captured_output
+from labs.runner import captured_output, repeat_commands
+from labs.runner.attempts import WorldReport
 from labs.runner.built_programs import ProgramCache
 from labs.runner.failure_artifacts import header_of, verdict_of
-from labs.runner.graded_item import GradedItem, WorldReport
 from labs.runner.options import TestOptions
 from labs.runner.process_run import BUSY_ADVICE, ProcessRun
 from labs.runner.progress_file import progress_file
@@ -158,7 +159,9 @@ class ProcessRunner:
                 self._launcher.recover()
             with self._turn(alone=tried > 0):
                 run_folder = folder / f"again-{tried}" if tried else folder
-                failure = Failure("", seed, item.replay(self.options, "process", seed), str(run_folder))
+                failure = Failure(
+                    "", seed, repeat_commands.replay(item, self.options, "process", seed), str(run_folder)
+                )
                 if self._launcher.shares_ports and not wait_for_ports():
                     status: Status = "inconclusive"
                     failure.message = "the test was not started, because the machine had no free ports."
@@ -196,7 +199,11 @@ class ProcessRunner:
         can_be_simulated = bool(self._programs.get(item.suite.package, "process").language)
         is_certain = failure.cause == "not loaded" or failure.finding.unwritten
         needs_threads = failure.finding.server_error == "data race"
-        return item.search(self.options) if can_be_simulated and not is_certain and not needs_threads else ""
+        return (
+            repeat_commands.search(item, self.options)
+            if can_be_simulated and not is_certain and not needs_threads
+            else ""
+        )
 
     def _records_all(self, item: GradedItem) -> bool:
         """Whether a run records all messages, with a tap on every link. Episodes always need these taps."""
@@ -266,7 +273,7 @@ class ProcessRunner:
             failure.tidy()
             if item.is_generated:  # the run may have drawn its program
                 item = replace(item, episode=cluster.episode)
-                failure.replay = item.replay(self.options, "process", seed)
+                failure.replay = repeat_commands.replay(item, self.options, "process", seed)
             failure.message = item.with_episode(failure.message, self._triggered, cluster.played)
             failure.episode = item.episode
             if status == "failed":

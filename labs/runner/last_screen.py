@@ -16,16 +16,16 @@ from msgspec.structs import replace
 from rich.console import Console
 from rich.text import Text
 
+from labs.catalogue.graded_item import GradedItem
+from labs.catalogue.selection import are_whole_labs, select, whole_original_labs
 from labs.course.manifest import Suite
 from labs.machine import machine_limits
 from labs.runner import failure_text, points_summary, stage_progress
-from labs.runner.graded_item import GradedItem
 from labs.runner.lower_services import LowerFailure, LowerServices
 from labs.runner.next_steps import NextSteps
 from labs.runner.open_failures import Change, Record
 from labs.runner.options import TestOptions
 from labs.runner.screen_rows import Room, side_by_side
-from labs.runner.selection import are_whole_labs, select, whole_original_labs
 from labs.scoring.failure_headlines import headline, unimplemented_headline
 from labs.scoring.results import Attempt, Failure, TestResult, by_test, failures_in_order, remarks, summarise
 from labs.story.attach_to_failure import explain

@@ -19,17 +19,18 @@ from itertools import zip_longest
 from typing import Final, NamedTuple
 
 from labs.building import BuildFailed, NotBuilt
+from labs.catalogue.graded_item import GradedItem, World
+from labs.catalogue.order import in_learning_order
+from labs.catalogue.selection import select
 from labs.course import lab_files
 from labs.course.manifest import Suite
 from labs.course.submission import commands, packages
 from labs.go.simulated_program import GoProgram
 from labs.runner.built_programs import simulated_program
 from labs.runner.failure_artifacts import failure_of
-from labs.runner.graded_item import GradedItem, World
 from labs.runner.open_failures import WORLDS, Record, Verdict
 from labs.runner.options import TestOptions
-from labs.runner.order import in_learning_order
-from labs.runner.selection import select
+from labs.runner.sim_jobs import job_for
 from labs.simulation.worker_pool import SimWorker
 from labs.support import awake_clock
 from labs.support.exit_status import BadUsage
@@ -140,7 +141,7 @@ class LowerServices:
 
     def _simulate(self, worker: SimWorker, test: GradedItem, go: GoProgram | None) -> None:
         """Run a test with one seed, and record its verdict. After the worker's deadline, nothing runs."""
-        for outcome in worker.run(test.job(self._options, [1], go=go, failed_twice=False)):
+        for outcome in worker.run(job_for(test, self._options, [1], go=go, failed_twice=False)):
             if outcome.status == "passed":
                 self._record.add_first_seed(test, None)
             elif outcome.status == "failed":

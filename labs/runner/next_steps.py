@@ -11,9 +11,10 @@ from typing import Final
 
 from rich.text import Text
 
+from labs.catalogue.graded_item import GradedItem
 from labs.course.manifest import Suite
 from labs.course.submission import SubmissionCommand, commands
-from labs.runner.graded_item import GradedItem
+from labs.runner import repeat_commands
 from labs.runner.lower_services import LowerFailure
 from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions
@@ -112,7 +113,11 @@ class NextSteps:
             steps += self.race(test, test.key, RACE_HINT)
         elif failing_world:
             problem = f"{title} has passed now, but has also failed with this same code."
-            steps = [Text(f"search  {test.search(self._options)}", "bold")] if self._can_be_simulated(test) else []
+            steps = (
+                [Text(f"search  {repeat_commands.search(test, self._options)}", "bold")]
+                if self._can_be_simulated(test)
+                else []
+            )
             steps += self.race(test, test.key, RACE_HINT) if failing_world == "process" else []
         elif self._record_with_race.failing_world(test):
             problem = f"{title} has failed with this code under the race detector."

@@ -5,12 +5,14 @@ from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 
+from labs.catalogue.course_overrides import course_tests
+from labs.catalogue.graded_item import GradedItem, World
 from labs.course.submission import check_runnable
 from labs.machine import machine_limits
 from labs.processes.launcher import Launcher
+from labs.runner import repeat_commands
+from labs.runner.attempts import WorldReport
 from labs.runner.built_programs import ProgramCache
-from labs.runner.course_overrides import course_tests
-from labs.runner.graded_item import GradedItem, World, WorldReport
 from labs.runner.in_processes import ProcessRunner
 from labs.runner.in_simulation import SimRunner
 from labs.runner.options import TestOptions
@@ -54,7 +56,7 @@ class Runner:
 
     def run(self, item: GradedItem, world: World, seeds: Sequence[int], folder: Path) -> WorldReport:
         """Run the test in one world. The simulation tries the seeds until one fails. Real processes use the first."""
-        failure = Failure("", seeds[0], item.replay(self.options, world, seeds[0]), str(folder))
+        failure = Failure("", seeds[0], repeat_commands.replay(item, self.options, world, seeds[0]), str(folder))
         limit = self._reached_limit  # the submission gets no grade, so its other tests would only waste time
         if not limit:
             try:
@@ -94,7 +96,7 @@ class Runner:
         # If a server has reached `breakpoint()` but could not show a prompt, tell the user how to get one.
         if failure and failure.finding.server_error == "breakpoint":
             without_sandbox = replace(self.options, sandbox=False, limits=None, reference=None)
-            failure.replay = item.replay(without_sandbox, "sim", failure.seed)
+            failure.replay = repeat_commands.replay(item, without_sandbox, "sim", failure.seed)
             failure.message += f"\nFor a pdb prompt, simulate one test with one seed, in a terminal:\n{failure.replay}"
         return report
 

@@ -23,8 +23,8 @@ from typing import Final, Literal, NamedTuple
 
 import msgspec
 
+from labs.catalogue.graded_item import GradedItem, World
 from labs.runner.code_versions import CodeVersions
-from labs.runner.graded_item import GradedItem, World
 from labs.runner.options import TestOptions
 from labs.scoring.failure_headlines import headline
 from labs.scoring.results import Attempt, Failure

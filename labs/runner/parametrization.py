@@ -3,10 +3,10 @@
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from labs.runner.course_overrides import course_tests
-from labs.runner.graded_item import GradedItem, World
+from labs.catalogue.course_overrides import course_tests
+from labs.catalogue.graded_item import GradedItem, World
+from labs.catalogue.order import ranks
 from labs.runner.options import TestOptions
-from labs.runner.order import ranks
 from labs.scoring.results import Attempt
 
 

@@ -11,6 +11,7 @@ from typing import Final
 from common.host import CallFailed, CallRefused
 from common.snapshot import Snapshot
 from labs import linearizability
+from labs.catalogue.graded_item import GradedItem
 from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, hang_report, log_warnings
 from labs.cluster.final_state import query_final_state
 from labs.cluster.grading import NoStart, in_episode, run_graded_test
@@ -20,7 +21,6 @@ from labs.processes.forkserver_client import NotConfined, PackageNotImported
 from labs.processes.launcher import Launcher
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
 from labs.runner.failure_artifacts import line_of_test, log_tails
-from labs.runner.graded_item import GradedItem
 from labs.scoring.results import Failure, Status
 from labs.simulation import task_errors
 from labs.support import disk_space

@@ -27,6 +27,10 @@ import msgspec
 import psutil
 import pytest
 
+from labs.catalogue.course_overrides import load_course
+from labs.catalogue.discovery import tests_of
+from labs.catalogue.graded_item import GradedItem
+from labs.catalogue.order import long_first_shares
 from labs.cluster.grading import grading_info_of
 from labs.cluster.sweep_episode_loop import FEW_EPISODES_WARNING
 from labs.course.file_imports import load_tests
@@ -34,12 +38,9 @@ from labs.machine import available_resources
 from labs.processes import leftovers, process_control
 from labs.processes.shutdown_signals import hide_errors_of_abandoned_generators
 from labs.runner import captured_output
-from labs.runner.course_overrides import load_course
-from labs.runner.discovery import tests_of
-from labs.runner.graded_item import GradedItem, WorldReport
+from labs.runner.attempts import WorldReport
 from labs.runner.one_test import Runner
 from labs.runner.options import TestOptions
-from labs.runner.order import long_first_shares
 from labs.runner.parametrization import RunVariant, blank_attempt, variants
 from labs.runner.pytest_options import add_options, read_options
 from labs.runner.pytest_selection import SelectionHooks, graded_item, is_graded

@@ -7,12 +7,12 @@ from typing import NamedTuple, TypeGuard
 
 import pytest
 
+from labs.catalogue.discovery import replacements, tests_of, wrong_course_message
+from labs.catalogue.graded_item import GradedItem
+from labs.catalogue.selection import check_path_in_course, default_labs, is_in_course, named_by_keyword
 from labs.cluster.grading import grading_info_of
 from labs.course import Course
-from labs.runner.discovery import replacements, tests_of, wrong_course_message
-from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
-from labs.runner.selection import check_path_in_course, default_labs, is_in_course, named_by_keyword
 from labs.support.exit_status import BadUsage
 from labs.support.paths import HARNESS_FOLDER, command, display_path, is_checkout, root
 

@@ -1,7 +1,6 @@
 """`lab test`: choose the graded tests, run them with pytest in this process, and write the results."""
 
 import os
-import shlex
 import sys
 from dataclasses import replace
 from functools import partial
@@ -11,33 +10,23 @@ from typing import Final, NamedTuple
 import msgspec
 import pytest
 
-from labs.building.go_simulation_build import toolchain
+from labs.catalogue.graded_item import GradedItem
+from labs.catalogue.order import in_learning_order
 from labs.course.manifest import Suite
-from labs.course.submission import CONFIG_FILE as LAB_TOML
 from labs.course.submission import (
-    check_given_files,
-    check_runnable,
-    commands,
     language_of,
     module_path,
-    packages,
-    unused_changes,
 )
 from labs.machine import available_resources
 from labs.machine.available_resources import TESTS_PER_CORE
 from labs.machine.spare_capacity import PACE_VARIABLE, SpareCapacity
-from labs.runner.course_overrides import load_course
-from labs.runner.discovery import warn_once
 from labs.runner.disk_plugin import FullDiskPlugin, check_space, prune_after
 from labs.runner.display import Reporter, Terminal
-from labs.runner.graded_item import GradedItem
 from labs.runner.last_screen import Simplifier
-from labs.runner.open_failures import tests_with_failed_runs
 from labs.runner.options import TestOptions
-from labs.runner.order import in_learning_order
 from labs.runner.parametrization import variants
 from labs.runner.prebuild_plugin import PrebuildPlugin
-from labs.runner.selection import select_for
+from labs.runner.selected_tests import selected
 from labs.scoring import points
 from labs.scoring.results import FORMAT_VERSION, RESULT_FILE, RunResult, TestResult, folder_name
 from labs.simulation.determinism_guard import is_debugger_attached
@@ -50,7 +39,7 @@ from labs.support.exit_status import (
     BadUsage,
 )
 from labs.support.files import is_empty
-from labs.support.paths import command, packages_folder, root, runs_folder
+from labs.support.paths import packages_folder, root, runs_folder
 
 FALLBACK_WIDTH: Final = 100
 """If the output does not go to a terminal, it is this many characters wide."""
@@ -121,18 +110,6 @@ def _check_folders(options: TestOptions, items: list[GradedItem]) -> None:
         first = by_folder.setdefault(folder_name(item.id), item)
         if first is not item:
             raise BadUsage(f"two tests in {first.file} and {item.file} are called {item.name}: rename one of them")
-
-
-def _check_language(options: TestOptions, items: list[GradedItem]) -> None:
-    """Raise `BadUsage` if an option does not work with the language of the submission, or with the installed Go."""
-    offered = commands(options.course, options.submission) if options.submission else {}
-    is_go = any(item.suite.package in offered and offered[item.suite.package].kit for item in items)
-    if options.race and not is_go:
-        raise BadUsage(f"--race is for solutions with the Go kit. Otherwise, add it to `build` in {LAB_TOML}")
-    if options.coverage and is_go:
-        raise BadUsage("--coverage works only for Python: leave it out for a solution in Go")
-    if "sim" in options.worlds and is_go:
-        toolchain(options.builds, warn_once, options.submission)
 
 
 def _prompt(options: TestOptions, tests: int) -> list[str]:
@@ -226,38 +203,6 @@ def _status(results: list[TestResult], code: int) -> int:
 
 
 # --- which tests, and how --------------------------------------------------------------------------------------------
-
-
-def selected(options: TestOptions, search: bool = False) -> list[GradedItem]:
-    """Return the tests to run. Raises `BadUsage`, also if the submission cannot run them."""
-    course, submission = options.course, options.submission
-    offered = course.packages if submission is None else packages(course, submission)
-    items = select_for(options, search)
-    if not search:
-        items += _failed_scenarios(options, items)
-    if submission:
-        for suite in dict.fromkeys(item.suite for item in items):
-            if suite.package not in offered:
-                check_given_files(course, submission, suite.package)
-                raise BadUsage(
-                    f"there is no {suite.package} in the submission {submission}. "
-                    f"To begin with it: {command()} new {suite.lab} {shlex.quote(str(submission))}"
-                )
-            check_runnable(course, submission, suite.package, options.world, options.sandbox)
-            if unused := unused_changes(course, submission, suite.package):
-                warn_once(unused)
-    options.check()
-    _check_language(options, items)
-    load_course(course)
-    return items
-
-
-def _failed_scenarios(options: TestOptions, items: list[GradedItem]) -> list[GradedItem]:
-    """Return the generated scenarios in which a search has found a failure, so that its program runs again."""
-    if options.world != "sim" or options.out:
-        return []
-    others = tests_with_failed_runs(options) - {item.id for item in items}
-    return [item for item in select_for(options, search=True) if item.id in others] if others else []
 
 
 class _WorkerCounts(NamedTuple):

@@ -15,17 +15,19 @@ from typing import Final
 from rich.console import Console
 from rich.text import Text
 
+from labs.catalogue.discovery import warn_once
+from labs.catalogue.graded_item import GradedItem
+from labs.catalogue.order import quick_first
 from labs.cluster.sweep_episode_loop import EpisodeCounts
 from labs.machine import machine_limits
 from labs.runner import points_summary, run_suites
 from labs.runner.built_programs import simulated_program
-from labs.runner.discovery import warn_once
-from labs.runner.graded_item import GradedItem
 from labs.runner.last_screen import Simplifier
 from labs.runner.next_steps import NextSteps
 from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions
-from labs.runner.order import quick_first
+from labs.runner.selected_tests import selected
+from labs.runner.sim_jobs import job_for
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import NOT_REPEATABLE, Outcome
 from labs.simulation.worker_pool import MIN_SEEDS_FOR_REPEAT_CHECK, SimWorker
@@ -129,7 +131,7 @@ class _SeedSearch:
 
     def __init__(self, options: TestOptions) -> None:
         self._options = options
-        self._items = {item.target: item for item in run_suites.selected(options, search=True)}
+        self._items = {item.target: item for item in selected(options, search=True)}
         packages = dict.fromkeys(item.suite.package for item in self._items.values())
         self._go = {package: simulated_program(options, package, warn_once) for package in packages}
         self._record = Record(options)
@@ -175,7 +177,7 @@ class _SeedSearch:
                 test, seed = next(graded_runs)
                 self._newest = max(self._newest, seed)
             item = self._items[test]
-            yield item.job(self._options, [seed], go=self._go[item.suite.package])
+            yield job_for(item, self._options, [seed], go=self._go[item.suite.package])
 
     def open_failure(self) -> list[Text]:
         """Say so if one of the tests has an open failure, which the search has not found again."""

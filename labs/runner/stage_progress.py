@@ -10,9 +10,9 @@ from typing import Final, Literal, get_args
 
 from rich.text import Text
 
+from labs.catalogue.graded_item import GradedItem
 from labs.course.manifest import Lab
 from labs.runner import points_summary
-from labs.runner.graded_item import GradedItem
 from labs.runner.open_failures import Record
 from labs.runner.screen_rows import side_by_side
 from labs.scoring.results import TestResult

@@ -20,7 +20,7 @@ class BusySince(NamedTuple):
 
 
 class SimJob(msgspec.Struct):
-    """A test, the lab to run it on, and the seeds. `GradedItem.job` makes the job of a graded test."""
+    """A test, the lab to run it on, and the seeds. `labs.runner.sim_jobs` makes the job of a graded test."""
 
     package: str
     file: str = ""

@@ -6,13 +6,13 @@ from collections.abc import Collection
 from pathlib import Path
 from urllib.parse import unquote
 
+from labs.catalogue.course_overrides import condition_facts, course_tests, left_out_titles
+from labs.catalogue.discovery import warn_once
 from labs.course import Course, assignment_passages
 from labs.course.assignment_hints import UnclosedHint, may_have_hint, without_empty_hints, without_hints
 from labs.course.assignment_pages import PASSAGES_FILE, README, Passage, pages_of, read_passages
 from labs.course.conditions import holds
 from labs.course.manifest import Lab
-from labs.runner.course_overrides import condition_facts, course_tests, left_out_titles
-from labs.runner.discovery import warn_once
 from labs.support.exit_status import BadUsage
 from labs.support.files import copy
 from labs.support.paths import display_path

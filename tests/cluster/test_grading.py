@@ -8,10 +8,10 @@ from types import ModuleType
 
 import pytest
 
+from labs.catalogue.discovery import graded_items
 from labs.cluster.grading import GradingInfo, check_appends, expect_equal, graded, grading_info_of, token
 from labs.course import inherited_course
 from labs.course.manifest import Suite
-from labs.runner.discovery import graded_items
 
 LABS = sorted({suite.lab for suite in inherited_course().main_suites})
 OPTIONAL = [suite for lab in inherited_course().labs if lab.optional for suite in lab.suites]

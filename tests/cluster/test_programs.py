@@ -2,11 +2,11 @@
 
 import pytest
 
+from labs.catalogue.selection import select_one
 from labs.cluster.programs import Swarm, name_of, parse
 from labs.course import inherited_course
 from labs.debugger.program_shrinking import delete_steps, shrink_program
 from labs.debugger.shrinking_state import Budget
-from labs.runner.selection import select_one
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome
 from labs.testing import graded

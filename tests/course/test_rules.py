@@ -5,10 +5,10 @@ from collections import Counter
 
 import pytest
 
+from labs.catalogue.selection import catalogue, select
 from labs.course import inherited_course, read_course
 from labs.course.conditions import holds
 from labs.course.parameter_validation import warnings
-from labs.runner.selection import catalogue, select
 from tests.commands import ROOT, lab, refused
 
 

@@ -16,6 +16,7 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from common.protocol import GetView, View
+from labs.catalogue.selection import select_one
 from labs.cluster import NotInTime, ServerStopped, hang_report
 from labs.course import inherited_course
 from labs.course.submission import SubmissionCommand, commands, packages
@@ -23,7 +24,6 @@ from labs.processes import cluster_logs
 from labs.processes import process_cluster as process_cluster
 from labs.processes.forkserver_client import ForkServerClient
 from labs.processes.process_cluster import ProcessCluster
-from labs.runner.selection import select_one
 from labs.scoring.results import RunResult
 from labs.support.exit_status import BadUsage
 from tests.clocks import Hurried

@@ -2,6 +2,7 @@
 
 import pytest
 
+from labs.catalogue.selection import select_one
 from labs.course import inherited_course
 from labs.debugger import shown_run
 from labs.debugger.auto_shrink import SCHEDULE_FILE
@@ -10,7 +11,6 @@ from labs.runner import open_failures
 from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions as Options
 from labs.runner.parametrization import RunVariant, blank_attempt
-from labs.runner.selection import select_one
 from labs.scoring.results import Failure
 from labs.simulation.one_run import Outcome
 from labs.support.exit_status import BadUsage

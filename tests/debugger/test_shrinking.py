@@ -13,12 +13,12 @@ from typing import Any, Final
 import pytest
 from syrupy.assertion import SnapshotAssertion
 
+from labs.catalogue.selection import select_one
 from labs.course import inherited_course
 from labs.debugger import shrinking
 from labs.debugger.schedule_files import VERSION, Schedule, describe, describe_counts, listing
 from labs.debugger.shrinking import leave_out_choices
 from labs.debugger.shrinking_state import Budget, Shrinker
-from labs.runner.selection import select_one
 from labs.simulation.choices import INFINITE_DELAY, Choice
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome

@@ -9,8 +9,8 @@ import pytest
 
 from docs.tools.pictures import PICTURES, draw
 from labs import starter
+from labs.catalogue.discovery import graded_items
 from labs.course import inherited_course
-from labs.runner.discovery import graded_items
 from tests.commands import ROOT
 
 ASSIGNMENTS: Final = sorted(ROOT.glob("lab?_*/*.md"))

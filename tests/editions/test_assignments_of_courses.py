@@ -7,9 +7,9 @@ import tomllib
 import pytest
 
 from labs import starter
+from labs.catalogue.selection import select
 from labs.course import assignment_passages, editions, inherited_course, read_course
 from labs.handout import handout
-from labs.runner.selection import select
 from labs.starter import update
 from tests.commands import ROOT, lab, lab_of
 

@@ -5,9 +5,9 @@ from collections import Counter
 import pytest
 
 from labs import starter
+from labs.catalogue.selection import catalogue, select
 from labs.course import editions, read_course
 from labs.handout import handout
-from labs.runner.selection import catalogue, select
 from labs.support.exit_status import BadUsage
 from tests.commands import ROOT, lab, lab_of, python
 

@@ -4,12 +4,12 @@ from functools import partial
 
 import pytest
 
+from labs.catalogue.selection import select
 from labs.course import ENVIRONMENT_VARIABLE, editions, inherited_course, mistakes, read_course
 from labs.course.freedoms import Freedom, load_all, merged, write_solution
 from labs.course.mistakes import Edit
 from labs.mistakes.trial import trial_of
 from labs.runner.options import TestOptions as Options
-from labs.runner.selection import select
 from tests.commands import lab
 
 pytestmark = pytest.mark.slow

@@ -2,11 +2,11 @@
 
 import pytest
 
+from labs.catalogue.selection import select_one
 from labs.course import editions, read_course
 from labs.course.mistakes import load
 from labs.mistakes.trial import trial
 from labs.runner.options import TestOptions as Options
-from labs.runner.selection import select_one
 from tests.commands import ROOT
 
 

@@ -9,8 +9,8 @@ import msgspec
 import pytest
 
 from labs import starter
+from labs.catalogue.discovery import graded_items
 from labs.course import inherited_course
-from labs.runner.discovery import graded_items
 from labs.scoring.results import RunResult
 from tests import commands
 from tests.commands import ROOT

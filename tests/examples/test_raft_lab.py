@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 
 from labs import starter
+from labs.catalogue.discovery import graded_items
 from labs.course import read_course
 from labs.course.version_hash import version
 from labs.handout import autograders, handout
-from labs.runner.discovery import graded_items
 from labs.support.exit_status import BadUsage
 from tests.commands import lab
 

@@ -7,9 +7,9 @@ from random import Random
 import pytest
 from shardkv_helpers import A, B, C
 
+from labs.catalogue.discovery import graded_items
 from labs.cluster.grading import in_episode
 from labs.course import inherited_course
-from labs.runner.discovery import graded_items
 from labs.simulation.sim_cluster import SimCluster
 from labs.testing import NONE, Edit, Faults
 from tests.commands import ROOT, lab

@@ -14,6 +14,7 @@ from unittest.mock import Mock
 import pytest
 from msgspec.structs import replace
 
+from labs.catalogue.selection import catalogue
 from labs.course import CourseSettings, inherited_course
 from labs.grade.grade_command import GradeOptions, grade
 from labs.grade.ledger import grades, points_scale
@@ -22,7 +23,6 @@ from labs.grade.ledger.journal import Journal
 from labs.grade.regrade import RegradeOptions, regrade
 from labs.grade.running import grader, local, progress
 from labs.grade.running.job import GradingResult
-from labs.runner.selection import catalogue
 from labs.scoring.results import Failure
 from labs.support import disk_space
 from labs.support.exit_status import BadUsage

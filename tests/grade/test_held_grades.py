@@ -11,6 +11,7 @@ import pytest
 from msgspec.structs import replace
 
 from labs import starter
+from labs.catalogue.selection import catalogue
 from labs.course import editions, read_course
 from labs.grade import missing_labs
 from labs.grade.ledger import points_scale
@@ -19,7 +20,6 @@ from labs.grade.ledger.journal import resume_course
 from labs.grade.output import summary
 from labs.grade.running import grader
 from labs.grade.running.job import GradingResult
-from labs.runner.selection import catalogue
 from labs.support.files import copy_all
 from tests.grade.classes import events, journal
 from tests.grade.office import GOOD, NAMES, OUT, claim, column, write

@@ -8,11 +8,11 @@ from typing import Final
 import msgspec
 import pytest
 
+from labs.catalogue.selection import catalogue
 from labs.course import inherited_course
 from labs.grade.ledger.journal import Journal
 from labs.grade.running import dask_cluster
 from labs.grade.running.job import GradingJob
-from labs.runner.selection import catalogue
 from labs.sandbox.limits import Limits
 from labs.scoring.results import ATTEMPTS_FILE, read_attempts
 from tests.commands import lab

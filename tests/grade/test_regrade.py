@@ -17,6 +17,7 @@ from unittest.mock import Mock
 import msgspec
 import pytest
 
+from labs.catalogue.selection import catalogue
 from labs.course import inherited_course
 from labs.course.version_hash import version
 from labs.grade.intake import find_submissions
@@ -28,7 +29,6 @@ from labs.grade.running.grader import Grader, GradingResources
 from labs.grade.running.job import GradingResult
 from labs.grade.student_lookup import NameResolver
 from labs.runner.in_processes import REQUIRED_PASSES
-from labs.runner.selection import catalogue
 from labs.sandbox.limits import Limits
 from labs.sandbox.policy import Sandbox
 from labs.scoring.results import Attempt

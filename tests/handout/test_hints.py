@@ -6,17 +6,17 @@ from pathlib import Path
 import pytest
 
 from labs import starter
+from labs.catalogue.discovery import warn_once
 from labs.course import choices, read_course
 from labs.course.given_files import files_in, remark
 from labs.course.version_hash import version
 from labs.handout import handout
 from labs.handout.new_lab import new_lab
-from labs.runner.discovery import warn_once
-from labs.runner.watch_hints import WatchHints
-from labs.runner.watch_plan import Stage
 from labs.support.exit_status import BadUsage
 from labs.support.files import all_files
 from labs.update.release import ORIGINALS_ARCHIVE
+from labs.watch.watch_hints import WatchHints
+from labs.watch.watch_plan import Stage
 from tests.commands import lab
 from tests.update.repositories import append, commit, sh, update
 

@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from labs import starter
+from labs.catalogue.discovery import graded_items
 from labs.cluster.grading import catches_of
 from labs.course import inherited_course
-from labs.runner.discovery import graded_items
 from labs.testing import Episode, Stage
 from tests.simulating import run
 

@@ -5,8 +5,8 @@ from pbservice_helpers import Service
 
 from common.host import CallFailed
 from common.task_bugs import PREFIX
+from labs.catalogue.selection import select
 from labs.course import inherited_course
-from labs.runner.selection import select
 from labs.testing import about, catches, check_appends, expect_equal, token
 from tests.lab_helpers.hints import hints_of_our_labs
 from tests.simulating import run

@@ -2,9 +2,9 @@
 
 import pytest
 
+from labs.catalogue.discovery import graded_items
 from labs.cluster.faults import NONE
 from labs.course import inherited_course
-from labs.runner.discovery import graded_items
 from labs.traces import events
 from tests.simulating import run
 

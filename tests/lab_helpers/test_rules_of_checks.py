@@ -9,9 +9,9 @@ from paxos_helpers import Peers
 from shardmaster_helpers import Asked, Masters, check_history
 
 from common.protocol import Config, Join, Leave
+from labs.catalogue.selection import select
 from labs.cluster.failure_subjects import subject_of
 from labs.course import editions, inherited_course, read_course
-from labs.runner.selection import select
 from labs.traces.findings import Finding
 from tests.commands import ROOT
 from tests.simulating import run

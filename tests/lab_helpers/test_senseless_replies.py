@@ -10,8 +10,8 @@ from msgspec.structs import asdict, replace
 from pbservice_helpers import Service
 
 from common.protocol import DEFAULT_SHARDS, NOBODY, Config, Decided, Forgotten, Pending, Ping, Place, Shard, View
+from labs.catalogue.selection import select, select_one
 from labs.course import inherited_course
-from labs.runner.selection import select, select_one
 from labs.simulation.sim_cluster import SimCluster
 from tests.simulating import run
 

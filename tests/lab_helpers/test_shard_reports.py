@@ -8,8 +8,8 @@ from common.host import BadRequest
 from common.protocol import GetShards, Shards
 from lab3_shardkv.shardkv import server
 from lab3_shardkv.shardkv.server import ShardKV
+from labs.catalogue.discovery import graded_items
 from labs.course import inherited_course
-from labs.runner.discovery import graded_items
 from tests.simulating import run
 
 TESTS = graded_items(inherited_course(), *inherited_course().find_suites("shardkv"))

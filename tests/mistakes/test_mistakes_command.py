@@ -15,6 +15,8 @@ import psutil
 import pytest
 from rich.console import Console
 
+from labs.catalogue.discovery import graded_items
+from labs.catalogue.selection import select_one
 from labs.course import inherited_course
 from labs.course.mistakes import Edit, Mistake
 from labs.mistakes import mistakes_command
@@ -23,8 +25,6 @@ from labs.mistakes.detection_rates import DetectionCount, MeasuredCase, make_cas
 from labs.mistakes.markdown_report import document
 from labs.mistakes.matrix_table import tables as tables_of
 from labs.mistakes.trial import TrialRun
-from labs.runner.discovery import graded_items
-from labs.runner.selection import select_one
 from labs.support.exit_status import BadUsage
 from tests.commands import LIMIT, ROOT, refused
 from tests.marked import is_alive

@@ -13,6 +13,7 @@ import pytest
 from toy_lab.messages import Echo, Send
 
 from common.host import CallFailed
+from labs.catalogue.graded_item import GradedItem
 from labs.cluster import Cluster
 from labs.cluster.grading import GradingInfo, Inconclusive
 from labs.course import inherited_course
@@ -23,7 +24,7 @@ from labs.machine.load_throttle import LoadThrottle
 from labs.processes import process_cluster, stack_snapshots
 from labs.processes.launcher import Launcher
 from labs.runner import in_processes, options, process_run
-from labs.runner.graded_item import GradedItem, WorldReport
+from labs.runner.attempts import WorldReport
 from labs.runner.one_test import Runner
 from labs.sandbox.confined_launcher import ConfinedLauncher
 from labs.support.run_folders import RunLock

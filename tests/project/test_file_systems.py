@@ -16,10 +16,10 @@ from labs.course import inherited_course, read_course
 from labs.course.version_hash import version
 from labs.handout.new_lab import new_lab
 from labs.processes.process_cluster import _hard_link
-from labs.runner.watch_files import syntax_errors
 from labs.support import files, run_folders
 from labs.support.exit_status import BadUsage
 from labs.traces import trace_command
+from labs.watch.watch_files import syntax_errors
 from tests.commands import ROOT, lab_of
 from tests.live.test_data import open_folder
 

@@ -11,10 +11,10 @@ from typing import Final
 
 import pytest
 
+from labs.catalogue.selection import select_one
 from labs.course import inherited_course, mistakes
 from labs.report import show_command
 from labs.report.collect_results import gather
-from labs.runner.selection import select_one
 from labs.support.exit_status import BadUsage
 from labs.traces import events
 from labs.traces.events import Event, UnreadableTrace

@@ -7,10 +7,10 @@ from textwrap import dedent, indent
 
 import pytest
 
+from labs.catalogue.selection import select_one
 from labs.course import inherited_course
 from labs.runner.one_test import Runner
 from labs.runner.options import TestOptions as Options
-from labs.runner.selection import select_one
 from labs.scoring.failure_headlines import headline
 from labs.scoring.results import Failure
 

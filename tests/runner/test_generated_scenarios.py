@@ -5,9 +5,9 @@ import re
 
 import pytest
 
+from labs.catalogue.selection import catalogue, select
 from labs.course import inherited_course, read_course
 from labs.runner.seed_search import next_generated
-from labs.runner.selection import catalogue, select
 from labs.story.build_story import story_of
 from labs.support.exit_status import BadUsage
 from labs.traces import events

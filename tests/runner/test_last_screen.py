@@ -7,6 +7,7 @@ from itertools import count
 import pytest
 from rich.console import Console
 
+from labs.catalogue.selection import select
 from labs.course import inherited_course
 from labs.runner import open_failures
 from labs.runner.code_versions import CodeVersions
@@ -14,7 +15,6 @@ from labs.runner.last_screen import DETAILS_FILE, FinishedRun, LastScreen
 from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions as Options
 from labs.runner.parametrization import blank_attempts
-from labs.runner.selection import select
 from labs.scoring.results import Failure
 from labs.support.paths import root
 from labs.traces.findings import Finding, UnwrittenCode

@@ -5,13 +5,13 @@ import shutil
 
 import pytest
 
+from labs.catalogue.order import in_learning_order
+from labs.catalogue.selection import select
 from labs.course import inherited_course
 from labs.runner import lower_services, open_failures
 from labs.runner.lower_services import LowerServices
 from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions as Options
-from labs.runner.order import in_learning_order
-from labs.runner.selection import select
 from labs.scoring.results import Failure
 from labs.traces.events import Subject
 from labs.traces.findings import Finding, UnwrittenCode

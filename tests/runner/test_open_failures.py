@@ -12,18 +12,19 @@ from hypothesis import Phase, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, rule, run_state_machine_as_test
 
+from labs.catalogue.selection import select
 from labs.course import inherited_course
-from labs.runner import open_failures, run_suites
+from labs.runner import open_failures
+from labs.runner.attempts import WorldReport
 from labs.runner.built_programs import Program
 from labs.runner.code_versions import CodeVersions
-from labs.runner.graded_item import WorldReport
 from labs.runner.in_simulation import SimRunner
 from labs.runner.next_steps import NextSteps
 from labs.runner.open_failures import Record, SimRun, failing_tests
 from labs.runner.options import TestOptions as Options
 from labs.runner.parametrization import RunVariant, blank_attempt
 from labs.runner.pytest_plugin import _fill_in
-from labs.runner.selection import select
+from labs.runner.selected_tests import selected
 from labs.scoring.results import Failure
 from labs.simulation.one_run import Outcome
 from labs.traces.findings import Finding
@@ -222,9 +223,9 @@ def test_a_watch_begins_with_the_failures_that_it_repeats(student):
 
 def test_a_generated_scenario_that_has_failed_joins_its_suite(student):
     options = Options(("pbservice",), course=COURSE, world="sim")
-    assert GENERATED not in run_suites.selected(options)
+    assert GENERATED not in selected(options)
     student.test(failing(5), test=GENERATED, seed=5)
-    assert GENERATED in run_suites.selected(options)
+    assert GENERATED in selected(options)
 
 
 def test_a_damaged_record_is_an_empty_one_and_old_records_go(student, monkeypatch):

@@ -15,7 +15,7 @@ from tests.commands import ROOT, python, refused
 ONE_SEED = ("--world=sim", "--seed=1")
 SELECTED = """
 from labs.course import inherited_course
-from labs.runner.selection import select
+from labs.catalogue.selection import select
 
 course = inherited_course()
 print(*(item.id for item in select(course, [lab.name for lab in course.labs])))

@@ -12,9 +12,9 @@ from typing import Final
 import psutil
 import pytest
 
+from labs.catalogue.selection import select
 from labs.course import inherited_course
 from labs.runner.seed_search import EXTRA_RUNS_PER_ROUND, not_reached, schedule_runs
-from labs.runner.selection import select
 from tests import commands
 
 RARE: Final = """

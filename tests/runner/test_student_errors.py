@@ -12,10 +12,10 @@ from typing import Final, NamedTuple
 
 import pytest
 
+from labs.catalogue.selection import select_one
 from labs.course import inherited_course
 from labs.runner.one_test import Runner, World
 from labs.runner.options import TestOptions as Options
-from labs.runner.selection import select_one
 
 SERVER: Final = """
 import asyncio

@@ -6,10 +6,10 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from labs.catalogue.graded_item import GradedItem
 from labs.cluster.grading import GradingInfo
 from labs.course import inherited_course
 from labs.runner.failure_artifacts import line_of_test
-from labs.runner.graded_item import GradedItem
 from labs.runner.run_suites import _status
 from labs.scoring.pass_rate import Policy, RunCounts
 from labs.scoring.results import Attempt, Failure, Status, count_runs, folder_name, summarise

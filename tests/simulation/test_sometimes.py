@@ -8,13 +8,13 @@ import pytest
 from echo_lab.roles import Echo, Insist, Relay
 from plays import passes
 
+from labs.catalogue.graded_item import GradedItem
 from labs.cluster import Situation
 from labs.cluster.faults import Faults
 from labs.cluster.grading import GradingInfo
 from labs.course import inherited_course
 from labs.course.manifest import Suite
 from labs.runner import options
-from labs.runner.graded_item import GradedItem
 from labs.runner.one_test import Runner
 from labs.simulation.sim_cluster import SimCluster
 from labs.traces.history import History

@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 
+from labs.catalogue.selection import select
 from labs.course.mistakes import changed_files, load_all
 from labs.mistakes.trial import trial
 from labs.runner.options import TestOptions as Options
-from labs.runner.selection import select
 from tests.solutions.test_tabled_mistakes import COURSE, TABLED, reference_of
 
 FAILS_ONLY = {

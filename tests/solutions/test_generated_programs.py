@@ -2,12 +2,12 @@
 
 import pytest
 
+from labs.catalogue.selection import select, select_one
 from labs.cluster.programs import Swarm
 from labs.course import read_course
 from labs.course.mistakes import Edit, Mistake, plant
 from labs.mistakes.trial import trial
 from labs.runner.options import TestOptions as Options
-from labs.runner.selection import select, select_one
 from tests import simulating
 from tests.commands import lab
 from tests.solutions.test_tabled_mistakes import COURSE, TABLED, reference_of

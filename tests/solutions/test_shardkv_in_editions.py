@@ -5,11 +5,11 @@ from functools import partial
 
 import pytest
 
+from labs.catalogue.selection import select_one
 from labs.course import ENVIRONMENT_VARIABLE
 from labs.course.freedoms import write_solution
 from labs.mistakes.trial import trial_of
 from labs.runner.options import TestOptions as Options
-from labs.runner.selection import select_one
 from labs.testing import Edit
 from tests.solutions.learned_mistakes.shardkv import CORE, IN_PLAIN, SERVER
 from tests.solutions.test_freedoms import course_named, freedom_named

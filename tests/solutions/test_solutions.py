@@ -4,11 +4,11 @@ from functools import cache
 
 import pytest
 
+from labs.catalogue.selection import select, select_one
 from labs.course import inherited_course
 from labs.course.mistakes import Mistake, changed_files
 from labs.mistakes.trial import trial
 from labs.runner.options import TestOptions as Options
-from labs.runner.selection import select, select_one
 from tests.solutions.sources import assemble
 from tests.solutions.table import HERE, NOT_REPLICATED, QUICK, VARIANTS
 from tests.solutions.unseen import package_of, write_submission

@@ -9,6 +9,7 @@ from labs.course.mistakes import changed_files, load_all, plant
 from labs.mistakes.detection_rates import expected_tests
 from labs.runner.failure_artifacts import failure_of, header_of_simulation, save_artifacts
 from labs.runner.options import TestOptions as Options
+from labs.runner.sim_jobs import job_for
 from labs.simulation.worker_pool import SimWorker
 from labs.traces import events
 from tests.story.subjects import check_story
@@ -30,7 +31,7 @@ def depends_on_addresses(mistake):
 def first_failure(worker, item, submission, **job):
     """Return the outcome of the first seed that fails. A test that crashes has not noticed anything."""
     options = Options(course=COURSE, submission=submission, world="sim")
-    *_, outcome = worker.run(item.job(options, range(1, 51), until_failure=True, digests=False, **job))
+    *_, outcome = worker.run(job_for(item, options, range(1, 51), until_failure=True, digests=False, **job))
     assert outcome.is_wrong, f"{item.key}: {outcome.status} {outcome.message}"
     assert outcome.finding.cause not in ("crash", "not loaded"), f"{item.key}: {outcome.message}"
     return outcome

@@ -14,9 +14,9 @@ import sys
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from labs.catalogue.selection import select
 from labs.course import inherited_course
 from labs.course.mistakes import plant
-from labs.runner.selection import select
 from labs.support.paths import root
 from tests.solutions.sources import assemble
 from tests.solutions.unseen_mistakes import SETS, TUNED_ON, mistakes_of

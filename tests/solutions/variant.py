@@ -4,8 +4,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Literal, NamedTuple
 
+from labs.catalogue.graded_item import World
 from labs.course.mistakes import Edit
-from labs.runner.graded_item import World
 
 
 class Variant(NamedTuple):

@@ -9,9 +9,10 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 from labs import starter
+from labs.catalogue.graded_item import GradedItem
 from labs.course import Course, editions, read_course
-from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions as Options
+from labs.runner.sim_jobs import job_for
 from labs.simulation.worker_pool import SimWorker
 from labs.support.files import copy_all, glob_files
 
@@ -43,7 +44,7 @@ def failures_in(
     options = Options(course=course, submission=folder, world="sim")
     with SimWorker() as worker:
         for item in items:
-            *_, last = worker.run(item.job(options, seeds, until_failure=True, digests=False, failed_twice=False))
+            *_, last = worker.run(job_for(item, options, seeds, until_failure=True, digests=False, failed_twice=False))
             assert last.finding.cause not in ("crash", "not loaded"), last.message
             if last.status != "passed":
                 yield f"{item.key}: {last.message}"

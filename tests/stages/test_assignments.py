@@ -2,7 +2,7 @@
 
 import pytest
 
-from labs.runner.selection import select
+from labs.catalogue.selection import select
 from tests.stages.solutions import EDITIONS, LABS, course_of, sections, stages_of_rules
 
 

@@ -14,9 +14,9 @@ import re
 
 import pytest
 
+from labs.catalogue.selection import select
 from labs.course.mistakes import load_all
 from labs.mistakes.detection_rates import expected_tests
-from labs.runner.selection import select
 from tests.stages.solutions import EDITIONS, LABS, course_of, failures_in, sections, stages_of_rules
 
 PASSED_EARLY = {

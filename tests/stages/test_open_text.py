@@ -6,9 +6,9 @@ from functools import cache
 import pytest
 
 from labs import starter
+from labs.catalogue.selection import select
 from labs.course.assignment_hints import hints_of_stage, without_hints
 from labs.course.assignment_pages import read_passages
-from labs.runner.selection import select
 from tests.stages.solutions import EDITIONS, LABS, course_of, sections_of
 
 STEPS = ["Hint 1: a question", "Hint 2: an approach", "Hint 3: the details"]

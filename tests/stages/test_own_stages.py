@@ -4,14 +4,13 @@ import re
 
 import pytest
 
+from labs.catalogue.order import in_learning_order
+from labs.catalogue.selection import catalogue, select, titles
 from labs.course import read_course
 from labs.course.stages import LabStage, position_of
-from labs.runner.options import TestOptions as Options
-from labs.runner.order import in_learning_order
-from labs.runner.selection import catalogue, select, titles
-from labs.runner.watch_hints import WatchHints
-from labs.runner.watch_plan import Stage
 from labs.support.exit_status import BadUsage
+from labs.watch.watch_hints import WatchHints
+from labs.watch.watch_plan import Stage
 from tests.stages.solutions import course_of
 
 MANIFEST = 'name = "toy"\ntitle = "Toy"\npackage = "toy"\n[[suites]]\nname = "toy"\ntitle = "Toy"\n'
@@ -28,7 +27,7 @@ def course_with(folder, *stages):
 
 def test_the_narrowest_name_decides_and_a_misspelt_one_is_reported(tmp_path, capsys, snapshot):
     course = course_with(tmp_path, ["toy"], ["toy::test_c", "toy::B", "toy::test_bb"])
-    listing = "\n".join(titles(Options(course=course)))
+    listing = "\n".join(titles(course, select(course, [])))
     assert re.findall(r"stage\d|Test \w", listing) == ["stage1", "Test b", "stage2", "Test c", "Test a"]
     assert listing == snapshot
     assert "'toy::test_bb' in stage 2 names no test. Did you mean 'toy::test_b'?" in capsys.readouterr().err

@@ -4,8 +4,8 @@ import re
 
 import pytest
 
+from labs.catalogue.selection import select
 from labs.course import ENVIRONMENT_VARIABLE
-from labs.runner.selection import select
 from tests.commands import lab as run_lab
 from tests.stages.solutions import HERE, course_of, failures_in, write_solution
 

@@ -14,13 +14,13 @@ from typing import Final
 
 import msgspec
 
+from labs.catalogue.discovery import current_id
 from labs.course import ENVIRONMENT_VARIABLE, Course, activate_course
 from labs.grade.ledger import compute_grades
 from labs.grade.ledger.export_history import CellHistory, ExportedGrade
 from labs.grade.ledger.facts import Fact, Graded, JournalHeader, ReferenceAdded, Regraded, Rescaled, Tested
 from labs.grade.ledger.grades import RETRY_OUTCOMES, Grade, GradingStats, TestGrade, is_hidden
 from labs.grade.ledger.grading_paths import GradingPaths
-from labs.runner.discovery import current_id
 from labs.scoring.results import Attempt
 from labs.support import disk_space, file_locks, jsonlines, paths
 from labs.support.exit_status import BadUsage

@@ -10,13 +10,13 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from labs.catalogue.selection import catalogue
 from labs.course import ENVIRONMENT_VARIABLE, Course
 from labs.grade.ledger.facts import GradingSettings, JournalHeader, Selection
 from labs.grade.ledger.grades import catalogue_points, is_hidden
 from labs.grade.ledger.journal import now
 from labs.grade.ledger.old_suites import RELEASED_SIZES
 from labs.grade.ledger.suggested_commands import CommandBuilder
-from labs.runner.selection import catalogue
 from labs.scoring.results import Attempt, Points
 from labs.support.exit_status import BadUsage
 from labs.support.paths import display_path, root

@@ -2,12 +2,12 @@
 
 import pytest
 
+from labs.catalogue.course_overrides import load_course
+from labs.catalogue.discovery import current_id, read_tests
+from labs.catalogue.selection import catalogue
 from labs.course import ENVIRONMENT_VARIABLE, inherited_course
 from labs.handout import handout
 from labs.handout.new_lab import new_lab
-from labs.runner.course_overrides import load_course
-from labs.runner.discovery import current_id, read_tests
-from labs.runner.selection import catalogue
 from labs.support.exit_status import BadUsage
 from tests.commands import lab
 

@@ -7,12 +7,12 @@ from functools import cache
 from itertools import accumulate, groupby, pairwise
 from typing import Any, Final
 
+from labs.catalogue.discovery import graded_items
+from labs.catalogue.graded_item import GradedItem
+from labs.catalogue.name_resolution import resolve_name
 from labs.cluster.grading import GradingInfo
 from labs.course import RULE_ID, Course, CourseSettings
 from labs.course.manifest import MANIFEST_FILE, Lab, suggestion
-from labs.runner.discovery import graded_items
-from labs.runner.graded_item import GradedItem
-from labs.runner.name_resolution import resolve_name
 from labs.scoring.results import Attempt, round_points
 from labs.support.exit_status import BadUsage
 

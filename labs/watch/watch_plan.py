@@ -3,7 +3,7 @@
 from collections.abc import Collection, Generator, Sequence
 from typing import NamedTuple
 
-from labs.runner.graded_item import GradedItem
+from labs.catalogue.graded_item import GradedItem
 
 
 class WatchRun(NamedTuple):

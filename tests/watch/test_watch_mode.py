@@ -16,16 +16,16 @@ from uuid import uuid4
 import psutil
 import pytest
 
+from labs.catalogue.order import in_learning_order
+from labs.catalogue.selection import select
 from labs.course import inherited_course
 from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions as Options
-from labs.runner.order import in_learning_order
-from labs.runner.selection import select
-from labs.runner.watch_files import WatchedFiles, syntax_errors
-from labs.runner.watch_plan import Stage, neighbour, plan
+from labs.watch.watch_files import WatchedFiles, syntax_errors
+from labs.watch.watch_plan import Stage, neighbour, plan
 from tests.commands import LIMIT, ROOT
 from tests.marked import MARK, marked
-from tests.runner.watched_submission import core_of, write_mistake
+from tests.watch.watched_submission import core_of, write_mistake
 
 OWN_HEAD: Final = "from labs.testing import graded\nSUITE = 'viewservice'\n"
 OWN_TEST: Final = "@graded(part='A', points=1, within=10.0)\nasync def test_{0}(cluster):\n    'The {0} test.'\n"

@@ -13,8 +13,8 @@ from typing import Final, TypeVar
 
 import msgspec
 
+from labs.catalogue.graded_item import GradedItem
 from labs.course import Course
-from labs.runner.graded_item import GradedItem
 from labs.support import input_size_limit
 
 T = TypeVar("T")

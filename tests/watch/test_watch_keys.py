@@ -19,17 +19,18 @@ from unittest.mock import MagicMock
 import psutil
 import pytest
 
+from labs.catalogue.order import in_learning_order
 from labs.course import inherited_course
-from labs.runner import open_failures, watch_children, watch_files, watch_hints, watch_mode
+from labs.runner import open_failures
 from labs.runner.options import TestOptions as Options
-from labs.runner.order import in_learning_order
-from labs.runner.selection import select_for
-from labs.runner.watch_children import WatchedFailure
-from labs.runner.watch_plan import WatchRun
-from labs.runner.watch_terminal import KeyDecoder, WatchTerminal
+from labs.runner.selected_tests import select_for
 from labs.scoring.results import Failure
+from labs.watch import watch_children, watch_files, watch_hints, watch_mode
+from labs.watch.watch_children import WatchedFailure
+from labs.watch.watch_plan import WatchRun
+from labs.watch.watch_terminal import KeyDecoder, WatchTerminal
 from tests.commands import LIMIT, ROOT
-from tests.runner.watched_submission import core_of, write_mistake
+from tests.watch.watched_submission import core_of, write_mistake
 
 
 @pytest.fixture

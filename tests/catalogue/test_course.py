@@ -6,10 +6,10 @@ import shutil
 
 import pytest
 
+from labs.catalogue.course_overrides import course_tests
+from labs.catalogue.discovery import graded_items
 from labs.course import ENVIRONMENT_VARIABLE, inherited_course
 from labs.grade.ledger.journal import Journal
-from labs.runner.course_overrides import course_tests
-from labs.runner.discovery import graded_items
 from labs.support.exit_status import BadUsage
 from tests.commands import ROOT, lab, python
 

@@ -14,13 +14,8 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from labs.cluster.programs import is_program
-from labs.course import Course
-from labs.course.manifest import MANIFEST_FILE, Lab, Suite, suggestion
-from labs.course.submission import CONFIG_FILE as LAB_TOML
-from labs.course.submission import packages
-from labs.runner.course_overrides import course_tests
-from labs.runner.discovery import (
+from labs.catalogue.course_overrides import course_tests
+from labs.catalogue.discovery import (
     check_stages,
     check_tests,
     graded_items,
@@ -29,11 +24,14 @@ from labs.runner.discovery import (
     warn_once,
     wrong_course_message,
 )
-from labs.runner.graded_item import GradedItem
-from labs.runner.keyword_expression import InvalidExpression, evaluate, is_expression
-from labs.runner.name_resolution import matching_tests, require_matches, resolve_name
-from labs.runner.options import TestOptions
-from labs.runner.order import in_learning_order, ranks
+from labs.catalogue.graded_item import GradedItem
+from labs.catalogue.keyword_expression import InvalidExpression, evaluate, is_expression
+from labs.catalogue.name_resolution import matching_tests, require_matches, resolve_name
+from labs.catalogue.order import in_learning_order, ranks
+from labs.course import Course
+from labs.course.manifest import MANIFEST_FILE, Lab, Suite, suggestion
+from labs.course.submission import CONFIG_FILE as LAB_TOML
+from labs.course.submission import packages
 from labs.scoring.results import Attempt
 from labs.support.exit_status import BadUsage
 from labs.support.files import glob_files
@@ -99,29 +97,9 @@ def _why_none(course: Course, targets: Sequence[str], keyword: str | None, origi
     return f"no test of {scope} {' and '.join(conditions) or 'was found'}"
 
 
-def select_for(options: TestOptions, search: bool = False) -> list[GradedItem]:
-    """Return the tests that the options of `lab test` name. Raises `BadUsage`."""
-    course = options.course
-    targets = options.targets or [lab.name for lab in default_labs(course, options.submission)]
-    if not targets:
-        names = ", ".join(lab.name for lab in course.labs)
-        raise BadUsage(f"no lab of this course is tested by default here. Name one of {names}")
-    names_program = is_program(options.episode or "")
-    items = select(course, targets, options.keyword, options.original, search=search or names_program)
-    if options.episode:
-        items = [item for item in items if item.has_episodes and item.is_generated == names_program]
-        if not items:
-            kind = "a generated scenario" if names_program else "a sweep"
-            raise BadUsage(f"--episode needs {kind}, but none of these tests is one")
-        for item in items:
-            item.for_episode(options.episode)  # this checks the steps of a program
-    return items
-
-
-def titles(options: TestOptions) -> list[str]:
+def titles(course: Course, items: Sequence[GradedItem]) -> list[str]:
     """Return the lines of `lab test --list`: each stage or suite, with its tests. Raises `BadUsage`."""
-    course = options.course
-    items = in_learning_order(course, select_for(options))
+    items = in_learning_order(course, items)
     check_stages(course, dict.fromkeys(course.known[item.suite.lab] for item in items))
     width = max(len(item.grade.part) for item in items)
 

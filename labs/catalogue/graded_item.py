@@ -1,28 +1,19 @@
-"""A graded test, the commands that repeat it, and its result in one world."""
+"""A graded test: its names, its hints and its rules."""
 
-import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, Final, Literal
-
-from msgspec.structs import replace as replace_fields
+from typing import Final, Literal
 
 from common.host import CallRefused
 from labs.cluster import programs
 from labs.cluster.episodes import Episode
 from labs.cluster.grading import GradedTest, GradingInfo
-from labs.cluster.sweep_episode_loop import EpisodeCounts
 from labs.course.manifest import Suite
 from labs.course.stages import StagePosition
-from labs.course.submission import module_path
-from labs.runner.options import TestOptions
 from labs.scoring.failure_headlines import with_program
-from labs.scoring.pass_rate import Decision
-from labs.scoring.results import Failure, RepeatStatus, Status, worst
-from labs.simulation.job import SimJob
 from labs.support.exit_status import BadUsage
-from labs.support.paths import command, display_path
+from labs.support.paths import display_path
 from labs.traces.findings import Finding, Hint
 
 World = Literal["process", "sim"]
@@ -173,13 +164,6 @@ class GradedItem:
             raise BadUsage(f"--episode does not fit {self.key}: {error}") from None
         return replace(self, episode=episode)
 
-    def job(self, options: TestOptions, seeds: Iterable[int], **fields: Any) -> SimJob:
-        """Return the job that simulates this test with these seeds. `fields` are other fields of the job."""
-        path = [] if fields.get("go") else module_path(options.course, options.submission, self.suite.package)
-        job = SimJob(self.suite.package, str(self.file), self.name, list(seeds), list(map(str, path)), options.patience)
-        defaults = {"limit": self.grade.within * options.patience, "episode": self.episode}
-        return replace_fields(job, **(defaults | fields))
-
     def with_episode(self, message: str, triggered: bool = True, played: Sequence[str] = ()) -> str:
         """Add the steps that a program has `played`, or the plan of a sweep's episode, to the message of a failure."""
         if played:
@@ -194,79 +178,8 @@ class GradedItem:
         """Whether the test is in a file that the user has written, and not part of a suite."""
         return self.file not in self.suite.files
 
-    def replay(self, options: TestOptions, world: World, seed: int) -> str:
-        """Return the command that repeats a run."""
-        process_options = ("sandbox", "limits", "reference", "race") if world == "process" else ()
-        return f"{self._test_command(world)} {self._replay_options(options, seed, *process_options)}"
-
-    def search(self, options: TestOptions) -> str:
-        """Return the command that looks for a seed with which the test fails in the simulation."""
-        how_long = "--seeds 500" if self.episode else "--for 2m"  # `--for` cannot run a single episode
-        return f"{self._test_command('sim')} {how_long} {self._replay_options(options, None)}".rstrip()
-
-    def _test_command(self, world: World) -> str:
-        where = shlex.quote(self.key) if self.is_own() or self.is_generated else f"{self.suite.name} -k {self.name}"
-        return f"{command()} test {where} --world {world}"
-
-    def debug(self, options: TestOptions, seed: int) -> str:
-        """Return the command that steps through a run."""
-        return f"{command()} debug {shlex.quote(self.key)} {self._replay_options(options, seed)}"
-
-    def _replay_options(self, options: TestOptions, seed: int | None, *more: str) -> str:
-        """Return the options with which a command repeats the run of this seed. `more` names further options."""
-        submission = Path(display_path(options.submission)) if options.submission else None
-        options = replace(options, seed=seed, submission=submission, episode=self.episode or None)
-        return shlex.join(options.words("seed", "submission", "patience", *more, "episode"))
-
 
 def _is_check(finding: Finding) -> bool:
     """Whether a check has failed. If a server has stopped or has refused a call, a rule or a hint would mislead."""
     is_verdict = finding.symptom in ("wrong", "hang") and finding.error != CallRefused.__name__
     return is_verdict and finding.cause not in ("not loaded", "not built", "crash")
-
-
-NOT_TRIGGERED_NOTE: Final = (
-    "this episode was not triggered: the solution did not send its message, the sweep's own action had to wait for that"
-    " message, or the sweep has no such episode. If you have changed your messages, leave --episode out."
-)
-
-
-@dataclass(slots=True)
-class WorldReport:
-    """The result of a test in one world."""
-
-    status: Status
-    runs: int
-    failed_seeds: list[int] = field(default_factory=list)
-    failure: Failure | None = None
-    undecided: int = 0
-    """How many runs were inconclusive."""
-    starved: int = 0
-    """How many runs failed on a busy machine and were repeated."""
-    decision: Decision = ""
-    """With `--until-confident`: whether the test is reliable."""
-    earlier_seconds: float = 0.0
-    """The real time of the first seed, if that seed ran earlier, in `SimRunner.run_first_seeds`."""
-    tally: EpisodeCounts = field(default_factory=EpisodeCounts)
-    """If the test is a sweep, the episodes that it has run."""
-    repeat: RepeatStatus = ""
-    """If the test is essential and has failed: the result of its second run."""
-
-    @classmethod
-    def not_triggered(
-        cls, item: GradedItem, options: TestOptions, world: World, seed: int, folder: Path
-    ) -> "WorldReport":
-        """Return the result of a run in which the episode that the user asked for was not triggered."""
-        failure = Failure(item.with_episode(NOT_TRIGGERED_NOTE), seed, item.replay(options, world, seed), str(folder))
-        return cls("inconclusive", 1, [], failure, undecided=1)
-
-    def add(self, run: "WorldReport") -> None:
-        """Add the result of another run."""
-        if worst([self.status, run.status]) != self.status:
-            self.status = run.status
-            self.failure = run.failure
-        self.runs += run.runs
-        self.failed_seeds += run.failed_seeds
-        self.undecided += run.undecided
-        self.starved += run.starved
-        self.tally.add(run.tally)

@@ -2,11 +2,11 @@
 
 from itertools import product
 
+from labs.catalogue import order
+from labs.catalogue.order import long_first_shares
+from labs.catalogue.selection import select
 from labs.course import read_course
 from labs.mistakes.prioritize_tests import best_first
-from labs.runner import order
-from labs.runner.order import long_first_shares
-from labs.runner.selection import select
 
 
 def test_quick_tests_with_new_topics_come_first():

@@ -15,13 +15,12 @@ import msgspec
 import psutil
 from rich.text import Text
 
+from labs.catalogue.graded_item import GradedItem
 from labs.processes import process_control
 from labs.processes.shutdown_signals import defer_interrupt
-from labs.runner.graded_item import GradedItem
 from labs.runner.last_screen import DETAILS_FILE
 from labs.runner.open_failures import Record, failing_tests
 from labs.runner.options import TestOptions
-from labs.runner.watch_plan import WatchRun
 from labs.scoring.results import (
     ATTEMPTS_FILE,
     RESULT_FILE,
@@ -33,6 +32,7 @@ from labs.scoring.results import (
 )
 from labs.support.paths import python_path, runs_folder
 from labs.support.run_pruning import LATEST_LINK
+from labs.watch.watch_plan import WatchRun
 
 STOP_TIMEOUT: Final = 20.0
 """Seconds that an interrupted run may take to clean up. After that it is killed, and its fork servers clean up."""

@@ -18,21 +18,22 @@ from typing import Final, NamedTuple
 
 from rich.text import Text
 
+from labs.catalogue.course_overrides import course_tests
+from labs.catalogue.graded_item import GradedItem
+from labs.catalogue.order import in_learning_order
+from labs.catalogue.selection import select
 from labs.course.file_imports import load_tests
-from labs.runner import run_suites, watch_children
-from labs.runner.course_overrides import course_tests
-from labs.runner.graded_item import GradedItem
 from labs.runner.open_failures import failing_tests
 from labs.runner.options import TestOptions
-from labs.runner.order import in_learning_order
-from labs.runner.selection import select
-from labs.runner.watch_children import DiagramProcess, TestProcess, WatchedFailure
-from labs.runner.watch_files import WatchedFiles, syntax_errors
-from labs.runner.watch_hints import WatchHints
-from labs.runner.watch_plan import Stage, WatchRun, neighbour, plan
-from labs.runner.watch_terminal import CTRL_D, ENTER, WatchTerminal, row_of_keys
+from labs.runner.selected_tests import selected
 from labs.support.exit_status import EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, signal_handler
 from labs.support.paths import display_path
+from labs.watch import watch_children
+from labs.watch.watch_children import DiagramProcess, TestProcess, WatchedFailure
+from labs.watch.watch_files import WatchedFiles, syntax_errors
+from labs.watch.watch_hints import WatchHints
+from labs.watch.watch_plan import Stage, WatchRun, neighbour, plan
+from labs.watch.watch_terminal import CTRL_D, ENTER, WatchTerminal, row_of_keys
 
 POLL_INTERVAL: Final = 0.1
 """Seconds between two checks whether a file has changed, or the run is over."""
@@ -47,7 +48,7 @@ def watch(options: TestOptions) -> int:
     for option in ("json", "junit", "out"):
         if getattr(options, option) is not None:
             raise BadUsage(f"--{option} does not work with --watch, which runs the tests many times")
-    items = in_learning_order(options.course, run_suites.selected(options))
+    items = in_learning_order(options.course, selected(options))
     terminal = WatchTerminal()
     with ExitStack() as stack:
         scratch = stack.enter_context(tempfile.TemporaryDirectory(prefix="lab-watch-"))
@@ -187,7 +188,7 @@ class Watcher:
         if self._is_selection_stale:
             _forget_tests(self._watched.test_files)
             options = self._run_options
-            self._tests = in_learning_order(options.course, run_suites.selected(options))
+            self._tests = in_learning_order(options.course, selected(options))
             self._watched.follow(options.targets, self._tests)
             self._is_selection_stale = False
 

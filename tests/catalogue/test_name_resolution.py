@@ -7,13 +7,13 @@ import pytest
 from click.testing import CliRunner
 
 from labs import cli
+from labs.catalogue.course_overrides import course_tests
+from labs.catalogue.selection import are_whole_labs, catalogue, named_by_keyword, select, select_one
 from labs.course import editions, inherited_course, read_course
 from labs.course.mistakes import load_all
 from labs.grade.ledger import points_scale
 from labs.grade.ledger.facts import JournalHeader, Selection
 from labs.mistakes.mistakes_command import choose
-from labs.runner.course_overrides import course_tests
-from labs.runner.selection import are_whole_labs, catalogue, named_by_keyword, select, select_one
 from labs.support.exit_status import BadUsage
 from tests.commands import ROOT, lab
 

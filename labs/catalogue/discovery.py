@@ -12,6 +12,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+from labs.catalogue.graded_item import GradedItem
 from labs.cluster.grading import grading_info_of
 from labs.course import COURSE_FILE, Course, helper_imports, is_built_in
 from labs.course.file_imports import load_tests
@@ -19,7 +20,6 @@ from labs.course.manifest import MANIFEST_FILE, Lab, Suite, suggestion
 from labs.course.rule_statements import rule_statements
 from labs.course.stages import position_of
 from labs.course.tracebacks import user_traceback
-from labs.runner.graded_item import GradedItem
 from labs.support.exit_status import BadUsage
 from labs.support.paths import display_path, editions, lab_folders
 

@@ -9,13 +9,13 @@ from rich.markdown import Markdown, MarkdownElement, TableElement
 from rich.table import Table
 from rich.theme import Theme
 
+from labs.catalogue.course_overrides import condition_facts, course_tests, left_out_titles
 from labs.course import Course, assignment_passages
 from labs.course.assignment_hints import FoldedHint, hints_of_stage
 from labs.course.assignment_pages import official_texts, own_page
-from labs.runner.course_overrides import condition_facts, course_tests, left_out_titles
-from labs.runner.watch_plan import Stage
 from labs.support.exit_status import BadUsage
 from labs.support.paths import command
+from labs.watch.watch_plan import Stage
 
 MAX_WIDTH: Final = 100
 """Longer lines are hard to read, even in a wide terminal."""

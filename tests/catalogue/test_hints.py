@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
+from labs.catalogue.graded_item import GradedItem
 from labs.cluster.grading import GradingInfo
 from labs.course import inherited_course
-from labs.runner.graded_item import GradedItem
 from labs.scoring.results import Failure
 from labs.traces.events import Subject
 from labs.traces.findings import Finding, Hint

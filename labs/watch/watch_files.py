@@ -12,10 +12,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from labs.catalogue.graded_item import GradedItem
 from labs.course import helper_imports, lab_files
 from labs.course.given_files import files_in
 from labs.course.submission import CONFIG_FILE, has_python
-from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
 from labs.support.files import glob_files
 from labs.support.paths import display_path

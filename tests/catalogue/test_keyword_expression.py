@@ -6,7 +6,7 @@ from collections import Counter
 
 import pytest
 
-from labs.runner.keyword_expression import MAX_DEPTH, InvalidExpression, evaluate
+from labs.catalogue.keyword_expression import MAX_DEPTH, InvalidExpression, evaluate
 from labs.support.exit_status import BadUsage
 
 TESTS = {"", "a", "b", "c", "ab", "ac", "bc", "abc"}

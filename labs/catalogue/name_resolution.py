@@ -11,10 +11,10 @@ Upper and lower case are the same after `::`.
 
 from collections.abc import Iterator, Sequence
 
+from labs.catalogue.discovery import graded_items
+from labs.catalogue.graded_item import GradedItem
 from labs.course import Course
 from labs.course.manifest import suggestion
-from labs.runner.discovery import graded_items
-from labs.runner.graded_item import GradedItem
 from labs.support.exit_status import BadUsage
 
 

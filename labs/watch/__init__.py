@@ -1,0 +1,12 @@
+"""`lab test --watch` runs the tests again after each change.
+
+* `watch_mode`: The loop: it starts and stops runs, and reacts to keys.
+* `watch_files`: Finds the changes.
+* `watch_plan`: Chooses the runs after a change.
+* `watch_children`: Starts the runs, the pager, the diagram and the debugger.
+* `watch_terminal`: Reads the keys, and shows the rows of notes and keys.
+* `watch_hints`: The hints of each stage.
+
+Each run is a new process, so nothing of one run can affect the next. A change ends the current run, because its result
+would be about old code.
+"""
