@@ -13,6 +13,7 @@
 * `workload`: Many clerks in one process, for measurements. `load` is its old name.
 * `checks`: Checks the messages of a service, and the replies of its handlers.
 * `mistakes`: Stops a server at mistakes that Python lets pass, such as a forgotten `await`.
+* `exception_text`: The traceback of an exception, which stays short whatever the exception says.
 * `task_bugs`: Logs a bug that has ended a task, because `asyncio.gather` can hide it.
 * `platforms`: The differences between Linux and macOS.
 * `snapshot`: Shows what a server is waiting for when something is stuck.

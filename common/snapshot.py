@@ -13,7 +13,6 @@ import linecache
 import re
 import signal
 import sys
-import traceback
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
 from types import FrameType
@@ -22,6 +21,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from common import platforms
+from common.exception_text import traceback_text
 
 FILE: Final = ".snapshot"
 """The snapshot's file name, beside the server's socket file. No server can have a name that begins with a dot."""
@@ -117,7 +117,7 @@ def failed_tasks(objects: Iterable[Any]) -> "list[tuple[Any, str]]":
     reason to stop the server, which may still await the task. `Task.exception` would mark the exception as seen.
     """
     return [
-        (task, "".join(traceback.format_exception(task._exception)))
+        (task, traceback_text(task._exception))
         for task in objects
         if issubclass(type(task), asyncio.Task) and task._log_traceback
     ]

@@ -12,7 +12,6 @@ import math
 import os
 import socket
 import sys
-import traceback
 from collections.abc import Callable, Coroutine
 from datetime import datetime
 from functools import partial
@@ -24,6 +23,7 @@ from typing import Any, Final, TypeVar, cast
 
 from common import links, platforms
 from common.disk import Disk
+from common.exception_text import traceback_text
 from common.host import CALL_TIMEOUT, BadRequest, CallFailed, CallRefused, Handlers
 from common.snapshot import Snapshot, UnansweredCall
 from common.storage import find_disk
@@ -420,7 +420,7 @@ def stop_process(error: BaseException) -> None:
     """Handle a bug in a server that runs as a process: write a traceback to its log, and end the process."""
     try:
         vars(sys.stderr).pop("write", None)  # the harness reads the traceback, so it gets no times (`main._stamp`)
-        traceback.print_exception(error)
+        sys.stderr.write(traceback_text(error))
         sys.stdout.flush()
         sys.stderr.flush()
     finally:  # the server may have closed or replaced these streams

@@ -29,7 +29,8 @@ Students' commands:
 * `story`: Explains a failed run: the events about its subject, and the state table at the failure.
 * `report`: The page that shows a run, with a diagram of each failure.
 * `catalogue`: Which graded tests exist: their names, their order and their points.
-* `runner`: `lab test` runs graded tests and shows the results.
+* `runner`: Runs graded tests in either world, and returns their results. It prints nothing.
+* `screen`: The command `lab test`, and all that it prints.
 * `watch`: `lab test --watch` runs the tests again after each change.
 * `repl`: The prompt of `lab debug` and `lab up`: its commands, completion and help.
 * `debugger`: The commands `lab debug`, `lab shrink` and `lab replay` for simulated runs.

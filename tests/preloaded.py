@@ -17,7 +17,7 @@ from labs import cli
 from labs.__main__ import main
 from labs.support import html
 
-MODULES = "debugger.auto_shrink report.show_command runner.seed_search"
+MODULES = "debugger.auto_shrink report.show_command screen.search_command"
 STAFF_MODULES = "grade.grade_command handout"
 
 

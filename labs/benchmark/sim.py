@@ -17,10 +17,11 @@ from typing import Any, Final
 from labs.benchmark.metrics import BenchmarkOptions, Metric, command
 from labs.catalogue.discovery import graded_items
 from labs.cluster import Clerk, Cluster
+from labs.cluster.outcome import Outcome
 from labs.course import read_course
 from labs.simulation import determinism_guard
 from labs.simulation.job import SimJob
-from labs.simulation.one_run import Outcome, run
+from labs.simulation.one_run import run
 
 BASIC_TESTS: Final = ("test_single_proposer", "test_many_proposers_same_value", "test_many_proposers_different_values")
 """Graded tests of Paxos, from the beginning of the course's `TestBasic`."""
@@ -72,9 +73,9 @@ def measure(options: BenchmarkOptions) -> list[Metric]:
             began = time.process_time()
             outcome = _run_busy()
             seconds = _seconds_since(began)
-            calls.append(outcome.messages / 2 / seconds)  # a call is a request and its reply
-            operations.append(len(outcome.operations) / seconds)
-            virtual.append(outcome.virtual_seconds / seconds)
+            calls.append(outcome.sim.messages / 2 / seconds)  # a call is a request and its reply
+            operations.append(len(outcome.sim.operations) / seconds)
+            virtual.append(outcome.sim.virtual_seconds / seconds)
     return [
         *(
             Metric(f"seeds of paxos::{name}", "1/s", rates[name], at_least=TARGET_SEEDS_PER_SECOND)

@@ -14,6 +14,7 @@ from typing import Final, TypeVar
 import msgspec
 
 from labs.catalogue.graded_item import GradedItem
+from labs.cluster.grading import GradingInfo
 from labs.course import Course
 from labs.support import input_size_limit
 
@@ -71,6 +72,26 @@ def _listed(file: Path) -> list[str]:
         return msgspec.toml.decode(input_size_limit.read(file), type=_OrderFile).tests
     except (OSError, ValueError, msgspec.DecodeError):  # the tests can run in any order
         return []
+
+
+def essential_first_shares(
+    tests: Sequence[T], grade_of: Callable[[T], GradingInfo | None], workers: int
+) -> list[list[T]]:
+    """Divide tests among workers. Each share begins with essential tests, and then long ones.
+
+    Essential tests come first because grading has a time limit. If that limit is reached before an essential test has
+    run, its suite gives at most half of its points.
+    """
+
+    def is_essential(test: T) -> bool:
+        grade = grade_of(test)
+        return grade is not None and grade.essential
+
+    def comes_early(test: T) -> bool:
+        grade = grade_of(test)
+        return grade is not None and (grade.essential or grade.long)
+
+    return long_first_shares(sorted(tests, key=lambda test: not is_essential(test)), comes_early, workers)
 
 
 def long_first_shares(tests: Sequence[T], is_long: Callable[[T], bool], workers: int) -> list[list[T]]:

@@ -80,7 +80,7 @@ def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int
 
             worker_pool.prestart_worker()
         from labs.machine import machine_limits
-        from labs.runner import run_suites, seed_search
+        from labs.screen import run_command, search_command
     machine_limits.economize()
 
     def simplify_failure(*arguments: Any) -> Any:
@@ -90,8 +90,8 @@ def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int
         return simplify(chosen, *arguments)
 
     if seconds:
-        return seed_search.search(chosen, seconds, simplify_failure)
-    return run_suites.run(chosen, simplify_failure)
+        return search_command.search(chosen, seconds, simplify_failure)
+    return run_command.run(chosen, simplify_failure)
 
 
 @lab.command()

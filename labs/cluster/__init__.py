@@ -16,7 +16,9 @@ and in the simulation (`labs/simulation`). Tests import all this from `labs.test
 * `final_state`: Asks the servers for their state after a test, for the lab's table.
 * `failure_subjects`: Lets a test say what a failure is about. `request_log` finds the answers that a check has compared
   in the trace, and `wrong_reads` finds the writes that a wrong Get contradicts.
-* `verdicts`: Judges the history after a test, and describes the exception that has ended it.
+* `verdicts`: Runs a test, checks its servers and judges its history. Describes the exception that has ended it.
+* `outcome`: The result of one run, in either world.
+* `choices`: The random choices of a simulated run, as a list that can be saved and replayed.
 * `disks`: The disks of servers, and their faults.
 * `simulated_files`: Decides which changes to a disk's files survive when the server dies.
 * `operations`: Gets, puts and appends by clerks that must be answered in time.

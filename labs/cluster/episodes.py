@@ -12,6 +12,8 @@ from functools import lru_cache
 from hashlib import sha256
 from typing import Final, NamedTuple
 
+import msgspec
+
 TRAP_DESCRIPTIONS: Final = {
     "held": "{message} is held back while {meanwhile}",
     "lost": "{message} is lost, and so is each retry, while {meanwhile}",
@@ -162,3 +164,25 @@ def order_by_weight(weights: Mapping[Episode, float], title: str) -> list[Episod
         for rank, episode in enumerate(group):
             scores[episode] = weights[episode] / (2 + rank)  # 1/2, 1/3, 1/4, … are in the ratio 1, 2/3, 2/4, …
     return sorted(scores, key=lambda each: sort_key(each, scores[each]))
+
+
+class EpisodeCounts(msgspec.Struct, frozen=True):
+    """The episodes that one sweep has run."""
+
+    known: int = 0
+    """The number of episodes that the sweep has learned."""
+    ran: frozenset[str] = frozenset()
+    missed: frozenset[str] = frozenset()
+    """The episodes that were tried, but never triggered."""
+
+    def __add__(self, other: "EpisodeCounts") -> "EpisodeCounts":
+        """Return the episodes of two seeds together."""
+        ran = self.ran | other.ran
+        return EpisodeCounts(max(self.known, other.known), ran, (self.missed | other.missed) - ran)
+
+    def ran_few(self, size: int) -> bool:
+        """Whether a sweep of `size` episodes has run none, or has missed so many that it ran less than half."""
+        if not self.ran:
+            return True
+        planned = min(size, self.known)
+        return bool(self.missed) and 2 * len(self.ran) < planned

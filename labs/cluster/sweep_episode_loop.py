@@ -6,9 +6,12 @@ its meanwhile has run.
 
 import math
 from collections.abc import Callable, Sequence
-from typing import Final, NamedTuple
+from typing import Final
 
-import msgspec
+from msgspec.structs import replace
+
+from labs.cluster.episodes import EpisodeCounts
+from labs.cluster.outcome import Outcome, summed_up
 
 MAX_REPLACEMENTS: Final = 8
 """A sweep replaces at most this many episodes that were not triggered. After that, it runs fewer."""
@@ -18,40 +21,22 @@ FEW_EPISODES_WARNING: Final = (
 )
 
 
-class EpisodeRun(NamedTuple):
-    """The result of one try of an episode."""
+def run_sweep(
+    first: Outcome, order: Sequence[str], size: int, run: Callable[[str], Outcome], tries: int, seed: int = 1
+) -> Outcome:
+    """Continue a sweep whose `first` run, without an episode, has passed. The other arguments go to `run_episodes`.
 
-    passed: bool
-    triggered: bool
-
-
-class EpisodeCounts(msgspec.Struct):
-    """The episodes that one sweep has run."""
-
-    known: int = 0
-    """The number of episodes that the sweep has learned."""
-    ran: set[str] = set()
-    missed: set[str] = set()
-    """The episodes that were tried, but never triggered."""
-
-    def add(self, other: "EpisodeCounts") -> None:
-        """Add the episodes of another seed."""
-        self.known = max(self.known, other.known)
-        self.ran |= other.ran
-        self.missed = (self.missed | other.missed) - self.ran
-
-    def ran_few(self, size: int) -> bool:
-        """Whether a sweep of `size` episodes has run none, or has missed so many that it ran less than half."""
-        if not self.ran:
-            return True
-        planned = min(size, self.known)
-        return bool(self.missed) and 2 * len(self.ran) < planned
+    Return the run that does not pass, or else the first one, with the totals of all runs.
+    """
+    runs = run_episodes(order, size, run, tries, seed)
+    shown = next((each for each in runs if each.status != "passed"), first)
+    return replace(summed_up([first, *runs], shown), episodes=[], tally=count_episodes(runs, len(order)))
 
 
 def run_episodes(
-    order: Sequence[str], size: int, run: Callable[[str], EpisodeRun], tries: int, seed: int = 1
-) -> EpisodeCounts:
-    """Run episodes until `size` of them were triggered, or one does not pass.
+    order: Sequence[str], size: int, run: Callable[[str], Outcome], tries: int, seed: int = 1
+) -> list[Outcome]:
+    """Run episodes until `size` of them were triggered, or one does not pass. Return the outcomes of all runs.
 
     `order` has the names of all episodes, and `run` runs one of them.
 
@@ -62,16 +47,20 @@ def run_episodes(
     blocks = max(1, math.ceil(len(order) / size))
     block = (seed - 1) % blocks
     first = block * size
-    counts = EpisodeCounts(len(order))
+    runs: list[Outcome] = []
     for name in order[first : first + size + MAX_REPLACEMENTS]:
         for _ in range(tries):
-            passed, triggered = run(name)
-            if triggered or not passed:
+            runs.append(run(name))
+            if runs[-1].status != "passed":
+                return runs
+            if runs[-1].triggered:
                 break
-        if triggered:
-            counts.ran.add(name)
-        else:
-            counts.missed.add(name)
-        if not passed or len(counts.ran) == size:
+        if sum(each.triggered for each in runs) == size:
             break
-    return counts
+    return runs
+
+
+def count_episodes(runs: Sequence[Outcome], known: int) -> EpisodeCounts:
+    """Count the episodes of these runs, for a sweep that has `known` episodes."""
+    ran = frozenset(run.episode for run in runs if run.triggered)
+    return EpisodeCounts(known, ran, frozenset(run.episode for run in runs) - ran)

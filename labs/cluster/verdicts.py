@@ -1,7 +1,7 @@
-"""Decide the verdict of one run, and describe its failure. Both real processes and the simulation use this module."""
+"""Run a test to its verdict, and describe its failure. Both worlds use this module, and so does `lab pack`."""
 
 import traceback
-from collections.abc import Iterable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator
 from typing import Final, Literal
 
 from msgspec.structs import replace
@@ -10,7 +10,7 @@ from common.host import CallFailed, CallRefused
 from labs import linearizability
 from labs.cluster import Cluster, NotInTime, ServerStopped
 from labs.cluster.failure_subjects import compared_in, hints_of, subject_of
-from labs.cluster.grading import Inconclusive, NoStart, no_start_message
+from labs.cluster.grading import Inconclusive, NoStart, no_start_message, run_graded_test
 from labs.cluster.wrong_reads import ReadConflict, anomaly_of, find_read_conflict
 from labs.course.exception_hints import has_task_bug, with_task_bug
 from labs.course.tracebacks import is_user_code, location_in_log, user_traceback
@@ -31,6 +31,17 @@ class NotLinearizable(AssertionError):
     def __init__(self, verdict: linearizability.Verdict) -> None:
         super().__init__(verdict.explanation)
         self.verdict = verdict
+
+
+async def run_check_judge(test: Callable[[Cluster], Awaitable[None]], cluster: Cluster) -> None:
+    """Run a test, check that no server has stopped or sent a forbidden reply, and judge the history.
+
+    Raise the exception that decides the verdict, unless the test has passed.
+    """
+    await run_graded_test(test, cluster)
+    cluster.check()
+    async with cluster.judging():
+        judge(cluster)
 
 
 def judge(cluster: Cluster) -> None:

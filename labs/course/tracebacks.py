@@ -4,12 +4,12 @@ import os
 import re
 import sys
 import sysconfig
-import traceback
 from collections.abc import Callable
 from pathlib import Path
 from types import FrameType
 from typing import Final
 
+from common.exception_text import traceback_text
 from common.snapshot import CodeLine
 from common.wire import encodable
 from labs.course import built_in_labs
@@ -65,7 +65,7 @@ def format_location(file: str, line: int, function: str) -> str:
 
 def user_traceback(error: BaseException) -> str:
     """Return the traceback of an error and its causes, without the lines that belong to Python or the harness."""
-    return filter_traceback("".join(traceback.format_exception(error)))
+    return filter_traceback(traceback_text(error))
 
 
 ERROR_START: Final = re.compile(

@@ -21,7 +21,8 @@ from labs.debugger.program_shrinking import shrink_program
 from labs.debugger.schedule_files import Schedule, job_of, run
 from labs.debugger.shrinking_state import Budget
 from labs.runner import repeat_commands
-from labs.runner.failure_artifacts import failure_of, header_of_simulation, save_artifacts
+from labs.runner.failure_artifacts import header_of_simulation, save_artifacts
+from labs.runner.failures import failure_of
 from labs.runner.options import TestOptions
 from labs.scoring.results import Failure
 from labs.simulation.errors import Runaway
@@ -51,7 +52,7 @@ def simplify(options: TestOptions, test: str, failure: Failure, progress: Callab
         return None
     with SimWorker() as worker:
         if options.episode or not item.is_generated:  # a program that the user has named stays as it is
-            return _with_fewer_faults(worker, job, item, failure, progress)
+            return _with_fewer_faults(worker, job, item, failure, options, progress)
         budget = Budget()
         job = shrink_program(worker, job, failure.finding, budget, progress)
         item = item.for_episode(job.episode)
@@ -60,7 +61,7 @@ def simplify(options: TestOptions, test: str, failure: Failure, progress: Callab
             return shorter
         # The original run is gone. So after Ctrl-C or an error, keep the shorter program.
         with suppress(KeyboardInterrupt), explanation_errors.saved_in(Path(failure.folder)):
-            return _with_fewer_faults(worker, job, item, shorter, progress) or shorter
+            return _with_fewer_faults(worker, job, item, shorter, options, progress) or shorter
         return shorter
 
 
@@ -75,17 +76,20 @@ def _replace_run(
         outcome = run(worker, job, None, Path(scratch))
         if outcome.status != "failed":
             return None
-        shorter = failure_of(item, outcome, replay, failure.folder)
-        shorter.debug = repeat_commands.debug(item, options, seed)
         new_folder = Path(scratch, str(seed))
-        save_artifacts(outcome, new_folder, shorter)
+        save_artifacts(item, outcome, new_folder)
         folder.rename(Path(scratch, "original"))
         new_folder.rename(folder)
-    return shorter
+    return failure_of(item, replace(outcome, folder=failure.folder), options)
 
 
 def _with_fewer_faults(
-    worker: SimWorker, job: SimJob, item: GradedItem, failure: Failure, progress: Callable[[str], object]
+    worker: SimWorker,
+    job: SimJob,
+    item: GradedItem,
+    failure: Failure,
+    options: TestOptions,
+    progress: Callable[[str], object],
 ) -> Failure | None:
     """Leave out as many random faults and delays as possible, and save that run."""
     if failure.finding.error == Runaway.__name__:
@@ -94,28 +98,29 @@ def _with_fewer_faults(
     search.run()
     simplest = None
     try:
-        simplest = _save(search, worker, job, item, failure)
+        simplest = _save(search, worker, job, item, failure, options)
     finally:
         if simplest is None:  # the report must not find a trace without a verdict, for example after Ctrl-C
             shutil.rmtree(Path(failure.folder, FOLDER), ignore_errors=True)
     return simplest
 
 
-def _save(search: FaultSearch, worker: SimWorker, job: SimJob, item: GradedItem, failure: Failure) -> Failure | None:
+def _save(
+    search: FaultSearch, worker: SimWorker, job: SimJob, item: GradedItem, failure: Failure, options: TestOptions
+) -> Failure | None:
     """Repeat the best run of the search with a trace, and save its files."""
     if search.best is None:
         return None
     folder = Path(failure.folder, FOLDER, str(failure.seed))
-    outcome = run(worker, job, search.best.choices, folder.parent)
-    if outcome.digest != search.best.digest or not (folder / events.FILE).exists():
+    outcome = run(worker, job, search.best.sim.choices, folder.parent)
+    if outcome.sim.digest != search.best.sim.digest or not (folder / events.FILE).exists():
         return None
     _, trace = events.read(folder / events.FILE)
     if events.has_gap(trace) and _has_whole_trace(failure):
         return None  # without delays, a loop of retries sends more messages, and the gap may hide the cause
-    simplest = failure_of(item, outcome, failure.replay, str(folder))
-    simplest.debug = failure.debug
-    choices = [choice for choice in outcome.choices if choice.time <= outcome.virtual_seconds]
-    save_artifacts(outcome, folder, simplest, random_faults(choices, search.needed, trace))
+    simplest = failure_of(item, replace(outcome, folder=str(folder)), options)
+    choices = [choice for choice in outcome.sim.choices if choice.time <= outcome.sim.virtual_seconds]
+    save_artifacts(item, outcome, folder, random_faults(choices, search.needed, trace))
     Schedule.of(item, job.patience, simplest.message, outcome).write(folder / SCHEDULE_FILE)
     return simplest
 

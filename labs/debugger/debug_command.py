@@ -119,7 +119,8 @@ def _introduce(console: Console, debugged: DebuggedRun, session: DebugSession) -
         Text.assemble(
             f"a saved run of seed {debugged.seed} " if schedule else f"seed {debugged.seed} ",
             verdict,
-            f" after {outcome.virtual_seconds:.3f} s, {len(session.timeline)} moments, {outcome.messages} messages",
+            f" after {outcome.sim.virtual_seconds:.3f} s, {len(session.timeline)} moments,",
+            f" {outcome.sim.messages} messages",
         )
     )
     for line in outcome.message.strip().splitlines():
@@ -130,9 +131,9 @@ def _introduce(console: Console, debugged: DebuggedRun, session: DebugSession) -
         console.print(Text(debugged.item.with_episode("", outcome.triggered, outcome.played).strip()))
     if schedule and (go_warning := schedule.about_go(outcome)):
         console.print(Text(go_warning, "yellow"))
-    elif schedule and outcome.digest != schedule.digest:
+    elif schedule and outcome.sim.digest != schedule.digest:
         console.print(Text(CHANGED_RUN_NOTE, "yellow"))
-    if outcome.go:
+    if outcome.sim.go:
         console.print(Text(NO_GO_VARIABLES_MESSAGE))
     hint = "`failure` goes to the moment that shows why, " if outcome.status != "passed" else ""
     console.print(Text(f"{hint}`help` lists the commands", "dim"))

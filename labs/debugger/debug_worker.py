@@ -9,12 +9,13 @@ from typing import BinaryIO, Final, TypeVarTuple, Unpack
 
 import msgspec
 
+from labs.cluster.choices import DELAY_PREFIX, Choice
+from labs.cluster.outcome import Outcome
 from labs.debugger.inspection import snapshot_run
 from labs.debugger.worker_protocol import RecordedRun, RequestFailed, RunRequest
-from labs.simulation.choices import DELAY_PREFIX, Choice
 from labs.simulation.errors import SimulationError
 from labs.simulation.event_loop import SimHandle, SimLoop
-from labs.simulation.one_run import Outcome, RunContext, nondeterminism_hint, run
+from labs.simulation.one_run import RunContext, nondeterminism_hint, run
 from labs.simulation.sim_cluster import SimCluster
 from labs.simulation.worker import NotImported, load, send_answer, serve
 from labs.traces.events import Event, Header
@@ -116,8 +117,8 @@ class DebugWorker:
         if order.stop is None:
             context = DebugContext(order, lambda cluster: 0.0)
             outcome = self._run(order, context)
-            if outcome.busy:  # end where the loop begins, as the run of `lab test` does
-                order.job.stop_at = outcome.busy
+            if outcome.sim.busy:  # end where the loop begins, as the run of `lab test` does
+                order.job.stop_at = outcome.sim.busy
                 context = DebugContext(order, lambda cluster: 0.0)
                 outcome = self._run(order, context)
             send_answer(self._answers, RecordedRun(outcome, context.events))

@@ -19,14 +19,14 @@ from rich.console import Console
 
 from labs.catalogue.graded_item import GradedItem
 from labs.catalogue.selection import select_one
+from labs.cluster.outcome import BusySince, Outcome
 from labs.course import Course, activate_course
 from labs.debugger.schedule_files import job_of
 from labs.runner.code_versions import CodeVersions
-from labs.runner.failure_artifacts import failure_of, header_of_simulation, save_artifacts
+from labs.runner.failure_artifacts import header_of_simulation, save_artifacts
 from labs.runner.options import TestOptions
 from labs.simulation.errors import Runaway
-from labs.simulation.job import BusySince, SimJob
-from labs.simulation.one_run import Outcome
+from labs.simulation.job import SimJob
 from labs.simulation.worker_pool import SimWorker
 from labs.support.exit_status import BadUsage, interruptible
 from labs.support.paths import root
@@ -178,12 +178,12 @@ class _TraceRecorder:
         """If the run has failed as before, move its trace from the folder `scratch` to that of the failure."""
         folder, saved, test, _ = recording
         # How far an endless loop gets before the watchdog ends it depends on the machine.
-        is_as_long = outcome.steps == saved.steps or outcome.runaway
+        is_as_long = outcome.sim.steps == saved.steps or outcome.sim.runaway
         if outcome.status != "failed" or outcome.finding.signature != saved.signature or not is_as_long:
             self.problems[NOT_REPEATED].append(saved.replay)
             return
         try:
-            save_artifacts(outcome, scratch, failure_of(test, outcome, saved.replay, str(folder)))
+            save_artifacts(test, outcome, scratch)
             (scratch / events.FILE).replace(folder / events.FILE)
         except OSError as error:
             self._note_write_error(recording, error)

@@ -16,9 +16,9 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
+from labs.cluster.choices import Choice
 from labs.debugger.timeline import FAULTS, Timeline
 from labs.debugger.worker_protocol import RecordedRun
-from labs.simulation.choices import Choice
 from labs.traces.events import HARNESS, Event
 from labs.traces.kinds import OPERATIONS
 

@@ -5,10 +5,10 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from labs.cluster.choices import DELAY_PREFIX, DISK_PREFIX, FATE_PREFIX, LOCK_PREFIX, Choice
 from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
 from labs.debugger.schedule_files import TEST_STEP_KIND, is_timing, kind_of, outcome_of, subject_of
-from labs.simulation.choices import DELAY_PREFIX, DISK_PREFIX, FATE_PREFIX, LOCK_PREFIX, Choice
 from labs.traces.events import TIME_DIGITS, TIME_RESOLUTION, Event, RandomFault
 
 MAX_DELAYS: Final = 5

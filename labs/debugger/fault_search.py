@@ -13,13 +13,13 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from labs.cluster.choices import Choice, ChoiceKey
+from labs.cluster.outcome import Outcome
 from labs.debugger.schedule_files import TEST_STEP_KIND, is_timing, kind_of
 from labs.debugger.shrinking import leave_out_choices
 from labs.debugger.shrinking_state import Budget, Shrinker, without
 from labs.scoring.results import Failure
-from labs.simulation.choices import Choice, ChoiceKey
 from labs.simulation.job import SimJob
-from labs.simulation.one_run import Outcome
 from labs.simulation.worker_pool import SimWorker
 from labs.support.text import pluralize
 
@@ -75,7 +75,7 @@ class FaultSearch:
             if not shrinker.fails_with([]):
                 self._progress("repeating the failed run")
                 shrinker.fails(shrinker.job)
-        if self.best is None or not self.best.choices:
+        if self.best is None or not self.best.sim.choices:
             return
         with self._budget.one_pass(FAULTS_BUDGET_FRACTION * self._work):
             self._leave_out_faults()
@@ -137,12 +137,14 @@ class FaultSearch:
         return self._shrinker.passes_with(without(self._shrinker.choices, [choice]))
 
     def _work_of(self, outcome: Outcome) -> int:
-        if outcome.runaway or not outcome.steps:  # a watchdog may have waited for seconds, or the worker has died
+        if (
+            outcome.sim.runaway or not outcome.sim.steps
+        ):  # a watchdog may have waited for seconds, or the worker has died
             return self._work // 2
-        return WORK_PER_RUN + outcome.steps + outcome.size // BYTES_PER_STEP
+        return WORK_PER_RUN + outcome.sim.steps + outcome.sim.size // BYTES_PER_STEP
 
     def _show_progress(self, simpler: Outcome) -> None:
-        self._progress(f"looking for a simpler run: {pluralize(len(simpler.choices), 'random choice')} left")
+        self._progress(f"looking for a simpler run: {pluralize(len(simpler.sim.choices), 'random choice')} left")
 
 
 def _is_fault(choice: Choice) -> bool:

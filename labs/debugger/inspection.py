@@ -7,13 +7,13 @@ from types import MethodType
 from typing import Any, Final
 
 from common.snapshot import await_chain
+from labs.cluster.choices import Choice
 from labs.cluster.disks import MemoryDisk
 from labs.cluster.hang_report import describe_cuts
 from labs.course.tracebacks import is_user_code
 from labs.debugger.state_formatting import fields_of, fields_of_disk
 from labs.debugger.worker_protocol import MessageInFlight, RunSnapshot, ServerSnapshot, TaskSnapshot, Timer
 from labs.linearizability.operation_text import describe
-from labs.simulation.choices import Choice
 from labs.simulation.event_loop import OWNER, SimHandle, all_tasks
 from labs.simulation.go_process import GoProcess
 from labs.simulation.network import Network, SimCall, SimHost, SimMessage, SimProcess

@@ -10,10 +10,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from labs.cluster.outcome import Outcome
 from labs.cluster.programs import SEPARATOR
 from labs.debugger.shrinking_state import Budget, Shrinker
 from labs.simulation.job import SimJob
-from labs.simulation.one_run import Outcome
 from labs.simulation.worker_pool import SimWorker
 from labs.support.text import pluralize
 from labs.traces.findings import Finding
@@ -60,8 +60,8 @@ def shrink_program(
 
 
 def _work_of(outcome: Outcome) -> int:
-    has_blocked = outcome.runaway or not outcome.steps  # a watchdog has waited for seconds
-    return WORK_BUDGET // 10 if has_blocked else outcome.steps
+    has_blocked = outcome.sim.runaway or not outcome.sim.steps  # a watchdog has waited for seconds
+    return WORK_BUDGET // 10 if has_blocked else outcome.sim.steps
 
 
 def delete_steps(steps: list[str], fails: Callable[[list[str]], bool]) -> list[str]:

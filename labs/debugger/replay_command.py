@@ -8,7 +8,8 @@ from rich.console import Console
 from labs.course import Course
 from labs.debugger.schedule_files import CHANGED_RUN_NOTE, Schedule, describe_counts, listing
 from labs.runner import repeat_commands
-from labs.runner.failure_artifacts import failure_of, save_artifacts
+from labs.runner.failure_artifacts import save_artifacts
+from labs.runner.failures import failure_of
 from labs.runner.options import TestOptions
 from labs.support.exit_status import EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_PASSED, BadUsage
 from labs.support.files import is_empty
@@ -34,9 +35,9 @@ def replay(course: Course, file: Path, submission: Path | None = None, out: Path
     outcome = schedule.replay(course, submission, out)
     console = Console(highlight=False, markup=False, soft_wrap=True)
     console.print(f"{item.suite.name}: {item.grade.title}")
-    console.print(f"seed {schedule.seed}, with these choices: {describe_counts(outcome.choices)}\n")
-    console.print(listing(outcome.choices))
-    if outcome.digest == schedule.digest:
+    console.print(f"seed {schedule.seed}, with these choices: {describe_counts(outcome.sim.choices)}\n")
+    console.print(listing(outcome.sim.choices))
+    if outcome.sim.digest == schedule.digest:
         console.print("\nThis is exactly the run that was saved.")
     elif schedule.about_go(outcome):
         console.print("\nThis is not the run that was saved.")
@@ -44,15 +45,15 @@ def replay(course: Course, file: Path, submission: Path | None = None, out: Path
         console.print(f"\n{CHANGED_RUN_NOTE}")
     if go_warning := schedule.about_go(outcome):
         console.print(go_warning)
-    failure = failure_of(item, outcome, replay="", folder="")
+    failure = failure_of(item, outcome)
     if out is not None:
-        save_artifacts(outcome, out / str(schedule.seed), failure)
+        save_artifacts(item, outcome, out / str(schedule.seed))
     if outcome.status == "passed":
         if schedule.failure:
             console.print(f"It passes. When it was saved, it failed:\n{schedule.failure}")
         else:
             console.print("It passes. It also passed when it was saved.")
-        if schedule.failure and outcome.digest != schedule.digest:
+        if schedule.failure and outcome.sim.digest != schedule.digest:
             options = TestOptions(course=course, submission=submission, patience=schedule.patience)
             console.print("\nChanged code can take another path, and still be wrong. To look for another failure:")
             console.print(f"search  {repeat_commands.search(item, options)}")

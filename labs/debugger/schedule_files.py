@@ -4,7 +4,7 @@ A run is described by its choices, such as how long a message took. Only the cho
 are saved.
 
 The file is JSON: an object with the fields of `Schedule`. Each of its choices is an object with the fields of
-`labs.simulation.choices.Choice`.
+`labs.cluster.choices.Choice`.
 """
 
 import re
@@ -18,15 +18,15 @@ from msgspec.structs import replace
 from labs.catalogue.discovery import warn_once
 from labs.catalogue.graded_item import GradedItem
 from labs.catalogue.selection import select_one
+from labs.cluster.choices import DELAY_PREFIX, DISK_PREFIX, FATE_PREFIX, INFINITE_DELAY, LOCK_PREFIX, Choice
+from labs.cluster.outcome import Outcome
 from labs.course import Course
 from labs.course.submission import check_runnable
 from labs.runner.built_programs import simulated_program
 from labs.runner.failure_artifacts import header_of_simulation
 from labs.runner.options import TestOptions
 from labs.runner.sim_jobs import job_for
-from labs.simulation.choices import DELAY_PREFIX, DISK_PREFIX, FATE_PREFIX, INFINITE_DELAY, LOCK_PREFIX, Choice
 from labs.simulation.job import SimJob
-from labs.simulation.one_run import Outcome
 from labs.simulation.worker_pool import SimWorker
 from labs.support.exit_status import BadUsage
 from labs.support.text import pluralize
@@ -70,11 +70,11 @@ class Schedule(msgspec.Struct):
             seed=outcome.seed,
             patience=patience,
             failure=failure,
-            digest=outcome.digest,
-            choices=outcome.choices,
+            digest=outcome.sim.digest,
+            choices=outcome.sim.choices,
             episode=item.episode,
             file=str(item.file) if item.is_own() else "",
-            go=outcome.go,
+            go=outcome.sim.go,
         )
 
     def write(self, file: Path) -> None:
@@ -103,9 +103,9 @@ class Schedule(msgspec.Struct):
 
         Otherwise return an empty string.
         """
-        if not self.go or not outcome.go or self.go == outcome.go:
+        if not self.go or not outcome.sim.go or self.go == outcome.sim.go:
             return ""
-        return f"This run was saved with {self.go}, but you have {outcome.go}. Only the same Go repeats it exactly."
+        return f"This run was saved with {self.go}, but you have {outcome.sim.go}. Only the same Go repeats it exactly."
 
     def item(self, course: Course) -> GradedItem:
         """Return the graded test. Raises `BadUsage` if it no longer exists."""

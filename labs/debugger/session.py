@@ -8,12 +8,12 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple, Protocol
 
+from labs.cluster.choices import INFINITE_DELAY, Choice
+from labs.cluster.outcome import Outcome
 from labs.debugger.divergence import NearestPassingRun, nearest_passing_run
 from labs.debugger.timeline import EventPredicate, Timeline
 from labs.debugger.worker_protocol import Field, MessageInFlight, RecordedRun, RunSnapshot, ServerSnapshot
 from labs.repl.grammar import BadCommand
-from labs.simulation.choices import INFINITE_DELAY, Choice
-from labs.simulation.one_run import Outcome
 from labs.traces.events import Event
 from labs.traces.history import Operation
 
@@ -200,7 +200,7 @@ class DebugSession:
         """Find a run near this one that passes (see `labs.debugger.divergence`). Raises `CommandRefused`."""
         if self.timeline.outcome.status == "passed":
             raise CommandRefused("this run passes, and `diverge` needs one that fails")
-        return nearest_passing_run(self.timeline.outcome.choices, self._backend.record_schedule, progress)
+        return nearest_passing_run(self.timeline.outcome.sim.choices, self._backend.record_schedule, progress)
 
     def other_seed(self, seed: int) -> Timeline:
         """Record the run of another seed. Raises `CommandRefused`."""
@@ -228,9 +228,9 @@ def _wrong_answer(outcome: Outcome) -> Operation | None:
     """Return the operation whose answer has made the run fail, if there is one."""
     finding = outcome.finding
     if finding.proof:
-        return outcome.operations[finding.proof[0] - 1]  # the proof numbers the operations from 1
+        return outcome.sim.operations[finding.proof[0] - 1]  # the proof numbers the operations from 1
     subject = finding.subject
-    asked = [each for each in outcome.operations if (each.client, each.key) == (subject.asked, subject.key)]
+    asked = [each for each in outcome.sim.operations if (each.client, each.key) == (subject.asked, subject.key)]
     return asked[-1] if asked and finding.symptom == "wrong" else None
 
 

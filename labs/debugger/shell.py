@@ -216,7 +216,7 @@ class Shell:
             servers = [server for server in snapshot.servers if server.state != "killed"]
         if not servers:
             raise CommandRefused("no server is running yet. Use `step` to continue")
-        is_go = bool(self.session.timeline.outcome.go)
+        is_go = bool(self.session.timeline.outcome.sim.go)
         if parts and is_go:
             raise CommandRefused(f"there is no server {shown(parts[0])}. {NO_GO_VARIABLES_MESSAGE}")
         paths = [field.path for server in servers for field in server.fields]
@@ -360,7 +360,7 @@ class Shell:
                 (words, "bold"),
                 ". Now the test ",
                 ("passes", "bold green") if status == "passed" else (f"has {status}", "bold red"),
-                f" after {self.session.timeline.outcome.virtual_seconds:.3f} s",
+                f" after {self.session.timeline.outcome.sim.virtual_seconds:.3f} s",
             )
         )
 
@@ -418,7 +418,7 @@ class Shell:
     def _compare_with_seed(self, seed: int) -> None:
         other_run = self.session.other_seed(seed)
         self.console.print(
-            f"seed {seed} has {other_run.outcome.status} after {other_run.outcome.virtual_seconds:.3f} s"
+            f"seed {seed} has {other_run.outcome.status} after {other_run.outcome.sim.virtual_seconds:.3f} s"
         )
         self.console.print(
             "Messages take other times with that seed, so only operations, faults and logs are compared."

@@ -1,6 +1,6 @@
 """`lab shrink`: make a failing run of the simulation as simple as possible, so that it is easy to understand.
 
-A run is described by the choices whose outcome was not the simplest (`labs/simulation/choices.py`). This module leaves
+A run is described by the choices whose outcome was not the simplest (`labs/cluster/choices.py`). This module leaves
 out as many of them as possible. But the run must still fail in the same way, with the same kind of error at the same
 line. First it tries to leave out all choices of a kind, for example all message delays. Then it tries half of
 them, a quarter, and so on (delta debugging, by Zeller and Hildebrandt).
@@ -18,12 +18,12 @@ from msgspec.structs import replace
 from rich.console import Console
 
 from labs.catalogue.selection import select_one
+from labs.cluster.choices import Choice
+from labs.cluster.outcome import Outcome
 from labs.course import Course
 from labs.debugger.program_shrinking import shrink_program
 from labs.debugger.schedule_files import Schedule, describe_counts, job_of, kind_of, listing, run
 from labs.debugger.shrinking_state import Budget, Shrinker, without
-from labs.simulation.choices import Choice
-from labs.simulation.one_run import Outcome
 from labs.simulation.worker_pool import SimWorker
 from labs.support import awake_clock
 from labs.support.exit_status import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage
@@ -84,7 +84,7 @@ def shrink(
         item = item.for_episode(first.episode)
         job = replace(job, episode=item.episode)
         by_method = replace(job, by_method=True)
-        if run(worker, by_method, first.choices).digest != first.digest:
+        if run(worker, by_method, first.sim.choices).sim.digest != first.sim.digest:
             console.print(
                 "Repeating the run gave a different run, so it cannot be shrunk. Something in it does not depend on the"
                 " seed alone."
@@ -93,7 +93,7 @@ def shrink(
 
         def show_progress(simpler: Outcome) -> None:
             elapsed = awake_clock.now() - began
-            status.update(f"run {budget.runs}, {elapsed:.0f} s: {describe_counts(simpler.choices)} left")
+            status.update(f"run {budget.runs}, {elapsed:.0f} s: {describe_counts(simpler.sim.choices)} left")
 
         shrinker = Shrinker(worker, by_method, first.finding.is_same, budget, on_simpler=show_progress)
         shrinker.best = first
@@ -105,21 +105,21 @@ def shrink(
         except KeyboardInterrupt:  # the smallest run so far is still useful
             budget.interrupted = True
         best = shrinker.best
-        again = run(worker, job, best.choices)
-    if again.digest != best.digest:
+        again = run(worker, job, best.sim.choices)
+    if again.sim.digest != best.sim.digest:
         console.print("Repeating the shrunk run gave a different run, so nothing was saved.")
         return EXIT_FAILED
     message = item.with_episode(best.message.strip(), best.triggered, best.played)
     Schedule.of(item, patience, message, best).write(out)
-    console.print(
-        f"before  {describe_counts(first.choices)}; {first.messages} messages in {first.virtual_seconds:.1f} s"
-    )
-    console.print(f"after   {describe_counts(best.choices)}; {best.messages} messages in {best.virtual_seconds:.1f} s")
+    for label, size in (("before", first.sim), ("after", best.sim)):
+        console.print(
+            f"{label:7} {describe_counts(size.choices)}; {size.messages} messages in {size.virtual_seconds:.1f} s"
+        )
     why_stopped = ""
     if not is_minimal:
         why_stopped = " (interrupted)" if budget.interrupted else " (the limit)"
     console.print(f"took    {pluralize(budget.runs, 'run')}, {awake_clock.now() - began:.0f} s{why_stopped}")
-    console.print(listing(best.choices) or "The test fails without any random delay or fault.")
+    console.print(listing(best.sim.choices) or "The test fails without any random delay or fault.")
     console.print(f"\n{message}\n")
     submission_option = f" --submission {shlex.quote(display_path(submission))}" if submission else ""
     console.print(f"replay  {command()} replay {shlex.quote(display_path(out))}{submission_option}")

@@ -14,9 +14,9 @@ from dataclasses import dataclass
 import msgspec
 from msgspec.structs import replace
 
-from labs.simulation.choices import Choice
+from labs.cluster.choices import Choice
+from labs.cluster.outcome import Outcome
 from labs.simulation.job import SimJob
-from labs.simulation.one_run import Outcome
 from labs.simulation.worker_pool import SimWorker
 from labs.support import awake_clock
 from labs.traces.findings import Finding
@@ -65,7 +65,7 @@ class Shrinker:
         job: SimJob,
         is_same_failure: Callable[[Finding], bool],
         budget: Budget,
-        work_of: Callable[[Outcome], int] = lambda outcome: outcome.steps,
+        work_of: Callable[[Outcome], int] = lambda outcome: outcome.sim.steps,
         on_simpler: Callable[[Outcome], object] = lambda outcome: None,
     ) -> None:
         """`is_same_failure` is one of the comparisons of the original `Finding`. `on_simpler` gets each new `best`."""
@@ -85,7 +85,7 @@ class Shrinker:
     def choices(self) -> list[Choice]:
         """The choices of `best`."""
         assert self.best is not None
-        return self.best.choices
+        return self.best.sim.choices
 
     def fails(self, job: SimJob) -> bool:
         """Whether this job still fails. If so, its run becomes `best`."""
@@ -115,7 +115,7 @@ class Shrinker:
         if job.schedule is not None:
             self._outcomes[_key(job, job.schedule)] = packed
         if outcome.status == "failed" and job.record_choices:  # it may have ended before some of the choices
-            self._outcomes[_key(job, outcome.choices)] = packed
+            self._outcomes[_key(job, outcome.sim.choices)] = packed
         return outcome
 
 

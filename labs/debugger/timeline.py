@@ -5,9 +5,9 @@ from dataclasses import dataclass
 from itertools import groupby
 from typing import Final
 
+from labs.cluster.outcome import Outcome
 from labs.debugger.event_lines import describe_event
 from labs.debugger.worker_protocol import RecordedRun
-from labs.simulation.one_run import Outcome
 from labs.traces import kinds
 from labs.traces.event_text import content, format_value
 from labs.traces.events import HARNESS, Event

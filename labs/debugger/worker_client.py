@@ -8,9 +8,9 @@ from typing import TypeVar
 import msgspec
 from msgspec.structs import replace
 
+from labs.cluster.choices import Choice
 from labs.debugger.session import CommandRefused
 from labs.debugger.worker_protocol import RecordedRun, RequestFailed, RunRequest, RunSnapshot, WorkerReply
-from labs.simulation.choices import Choice
 from labs.simulation.job import SimJob
 from labs.simulation.worker_pool import WALL_CLOCK_TIMEOUT, ChildProcess
 from labs.support import awake_clock

@@ -10,9 +10,9 @@ from typing import NamedTuple
 import msgspec
 
 from common.snapshot import CodeLine
-from labs.simulation.choices import Choice
+from labs.cluster.choices import Choice
+from labs.cluster.outcome import Outcome
 from labs.simulation.job import SimJob
-from labs.simulation.one_run import Outcome
 from labs.traces.events import Event
 
 

@@ -177,6 +177,12 @@ def chain_of(error: BaseException | None) -> Iterator[BaseException]:
         error = error.__cause__ or error.__context__
 
 
+def with_effect(limit: str, error: str) -> str:
+    """Return the message about a limit, followed by the first line of the error that the limit has caused."""
+    headline = error.strip().partition("\n")[0]
+    return f"{limit}\nThis happened: {headline}" if headline and headline != limit else limit
+
+
 def is_shared(message: str) -> bool:
     """Whether the limit that a message names is for many processes together, so that other tests matter."""
     return message.startswith((f"{PREFIX}processes", f"{PREFIX}memory", DISK_IS_FULL))

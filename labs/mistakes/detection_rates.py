@@ -28,7 +28,7 @@ from labs.mistakes.trial import Trial, TrialRun, trial_of
 from labs.processes import process_control
 from labs.runner.options import TestOptions
 from labs.sandbox.policy import Sandbox
-from labs.simulation.worker_pool import MIN_SEEDS_FOR_REPEAT_CHECK
+from labs.simulation.job import MIN_SEEDS_FOR_REPEAT_CHECK
 from labs.support.exit_status import BadUsage
 
 World = Literal["sandbox", "sim", "process"]

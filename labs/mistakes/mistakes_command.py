@@ -29,9 +29,9 @@ from labs.mistakes.markdown_report import document
 from labs.mistakes.matrix_table import tables
 from labs.processes import leftovers
 from labs.processes.shutdown_signals import defer_interrupt
-from labs.runner.display import Terminal
 from labs.sandbox.limits import Limits
 from labs.sandbox.policy import Sandbox
+from labs.screen.display import Terminal
 from labs.support.exit_status import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, interruptible
 from labs.support.paths import display_path
 

@@ -13,6 +13,7 @@ from typing import Final, NamedTuple
 import msgspec
 
 from labs.catalogue.selection import select_one
+from labs.cluster.outcome import Outcome
 from labs.course import inherited_course
 from labs.mistakes.detection_rates import message_summary
 from labs.mistakes.mutated_solution import Solution
@@ -21,7 +22,7 @@ from labs.runner.options import TestOptions
 from labs.runner.sim_jobs import job_for
 from labs.simulation import determinism_guard, worker
 from labs.simulation.job import SimJob
-from labs.simulation.one_run import Outcome, run
+from labs.simulation.one_run import run
 from labs.simulation.worker_pool import SimWorker
 from labs.support.exit_status import BadUsage
 
@@ -91,7 +92,9 @@ def observe(solution: Solution, test: str, seeds: int) -> BaselineRuns:
         run(function, job, 1, rules)
         sys.settrace(None)
     seconds = sum(outcome.real_seconds for outcome in outcomes)
-    return BaselineRuns(seconds, [outcome.digest for outcome in outcomes], None if item.grade.episodes else functions)
+    return BaselineRuns(
+        seconds, [outcome.sim.digest for outcome in outcomes], None if item.grade.episodes else functions
+    )
 
 
 def first_failure(job: MutantJob, seeds: int, inside: Path) -> MutantVerdict:

@@ -16,6 +16,7 @@ from labs.catalogue.graded_item import GradedItem
 from labs.course.mistakes import Mistake, plant
 from labs.runner.one_test import Runner
 from labs.runner.options import TestOptions
+from labs.runner.parametrization import Case
 from labs.runner.sim_jobs import job_for
 from labs.sandbox.confined_launcher import ConfinedLauncher
 from labs.sandbox.policy import Sandbox
@@ -74,15 +75,18 @@ class Trial:
 
     def _simulate(self, item: GradedItem, seeds: Sequence[int], job: Any) -> Iterator[tuple[TrialRun, Cause]]:
         for outcome in self._worker.run(job_for(item, self._options, seeds, failed_twice=False, **job)):
-            yield TrialRun(outcome.seed, outcome.status, outcome.message, 0.0, outcome.digest), outcome.finding.cause
+            yield (
+                TrialRun(outcome.seed, outcome.status, outcome.message, 0.0, outcome.sim.digest),
+                outcome.finding.cause,
+            )
 
     def _in_processes(self, item: GradedItem, seeds: Sequence[int]) -> Iterator[tuple[TrialRun, Cause]]:
         for seed in seeds:
-            report = self._runner.run(item, "process", [seed], self._folder / "runs" / f"{item.key}.{seed}")
-            if report.failure:
-                yield TrialRun(seed, report.status, report.failure.message, 0.0), report.failure.cause
+            attempt = self._runner.run(Case(item, "process", [seed], self._folder / "runs" / f"{item.key}.{seed}"))
+            if attempt.failure:
+                yield TrialRun(seed, attempt.status, attempt.failure.message, 0.0), attempt.failure.cause
             else:
-                yield TrialRun(seed, report.status, "", 0.0), ""
+                yield TrialRun(seed, attempt.status, "", 0.0), ""
 
     def close(self) -> None:
         """Stop all processes."""

@@ -14,6 +14,7 @@ import gc
 import os
 import sys
 from contextlib import closing
+from functools import wraps
 from itertools import filterfalse
 from pathlib import Path
 from tempfile import mkdtemp
@@ -24,8 +25,9 @@ import msgspec
 from labs.catalogue.course_overrides import course_tests, load_course
 from labs.catalogue.discovery import graded_items
 from labs.catalogue.graded_item import GradedItem
-from labs.cluster.grading import run_graded_test
-from labs.cluster.verdicts import judge, status_of
+from labs.cluster import Cluster
+from labs.cluster.grading import GradedTest
+from labs.cluster.verdicts import run_check_judge, status_of
 from labs.course import Course, inherited_course
 from labs.course.submission import module_path
 from labs.presubmit.worker_protocol import RehearsedTest, RoundRequest, WorkerReady, WorkerSetup
@@ -96,31 +98,43 @@ class _TestRunner:
         try:
             async with cluster:
                 await cluster.prepare()
-                await _run_for(seconds, test, cluster, result)
+                await run_check_judge(_beginning_of(test, seconds, result), cluster)
+                result.status = "passed"
+        except _OutOfTime:
+            pass
         except Exception as error:
             result.status = "failed" if status_of(error) == "failed" else "inconclusive"
             result.message = self._launcher.original_paths(str(error)).replace(f"{folder}/", "")
         return result
 
 
-async def _run_for(seconds: float, item: GradedItem, cluster: ProcessCluster, result: RehearsedTest) -> None:
-    """Run a test until it ends or `seconds` have passed. Raises the error of a test that fails in this time."""
-    test = cluster.spawn(run_graded_test(item.function, cluster))
-    while not test.done() and result.seconds < seconds:
-        await asyncio.wait([test], timeout=POLL_INTERVAL)
-        if all(cluster.now() - began > STARTUP_GRACE_PERIOD for began in cluster.starting.values()):
-            result.seconds += POLL_INTERVAL
-        cluster.check()
-        result.roles |= {cluster.role(name) for name in cluster.names if name not in cluster.starting}
-    result.starting = {cluster.role(name) for name in cluster.starting}
-    await cluster.check_resources()
-    if test.done():
-        test.result()
-        judge(cluster)
-        result.status = "passed"
-    elif any(each.return_ is None and cluster.now() - each.call > HANG_TIMEOUT for each in cluster.history):
-        result.status = "hung"
-        result.message = "a clerk gets no answer. Does your code catch an error, and try again forever?"
+class _OutOfTime(Exception):
+    """The time for the beginning of a test is over."""
+
+
+def _beginning_of(item: GradedItem, seconds: float, result: RehearsedTest) -> GradedTest:
+    """Return a test that raises `_OutOfTime` unless it ends within `seconds`. It notes its progress in `result`."""
+
+    @wraps(item.function)
+    async def beginning(cluster: Cluster) -> None:
+        assert isinstance(cluster, ProcessCluster)
+        test = cluster.spawn(item.function(cluster))
+        while not test.done() and result.seconds < seconds:
+            await asyncio.wait([test], timeout=POLL_INTERVAL)
+            if all(cluster.now() - began > STARTUP_GRACE_PERIOD for began in cluster.starting.values()):
+                result.seconds += POLL_INTERVAL
+            cluster.check()
+            result.roles |= {cluster.role(name) for name in cluster.names if name not in cluster.starting}
+        result.starting = {cluster.role(name) for name in cluster.starting}
+        await cluster.check_resources()
+        if test.done():
+            return test.result()
+        if any(each.return_ is None and cluster.now() - each.call > HANG_TIMEOUT for each in cluster.history):
+            result.status = "hung"
+            result.message = "a clerk gets no answer. Does your code catch an error, and try again forever?"
+        raise _OutOfTime
+
+    return beginning
 
 
 def main() -> None:

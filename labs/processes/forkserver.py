@@ -44,6 +44,7 @@ import msgspec
 from common import main as common_main
 from common import platforms
 from common.checks import check_request
+from common.exception_text import traceback_text
 from common.wire import Request, reply_type
 from labs.course import inherited_course
 from labs.course.exception_hints import with_error_summary
@@ -226,8 +227,8 @@ class ForkServer:
                 status = end.code
             else:
                 print(end.code, file=sys.stderr)
-        except BaseException:
-            traceback.print_exc()
+        except BaseException as error:
+            sys.stderr.write(traceback_text(error))
         finally:
             sys.stdout.flush()
             sys.stderr.flush()

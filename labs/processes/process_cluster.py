@@ -9,7 +9,7 @@ import shutil
 import signal
 import tempfile
 import time
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from functools import partial
 from pathlib import Path
 from random import Random
@@ -109,8 +109,6 @@ class ProcessCluster(Cluster):
     ) -> None:
         """If `tap_all` is true, every link between servers has a tap, so that all messages are recorded."""
         super().__init__(package, seed, folder, patience, recorder)
-        self.remark = ""
-        """Why the test may end differently in grading, for example because this system cannot measure memory."""
         self.has_real_disks = False
         """Whether the servers' folders lead to disks of real files. Then a restart must not empty these folders."""
         self._tap_all = tap_all
@@ -512,6 +510,13 @@ class ProcessCluster(Cluster):
     async def check_resources(self) -> None:
         """Check the servers at the end of a test. Only the sandbox limits their resources."""
         self.check()
+
+    @contextlib.asynccontextmanager
+    async def judging(self) -> AsyncIterator[None]:
+        await self.check_resources()
+        self.stop_recording()
+        await self.close()  # stop the servers, because the harness cannot watch them while it judges
+        yield
 
     def _kill_at_once(self) -> None:
         """Kill all servers. Unlike `kill`, this needs no files, so no server can make it fail."""

@@ -167,11 +167,16 @@ def _of_trace(file: Path, folder: Path) -> ReportedTest:
         body = last.body if isinstance(last.body, dict) else {}
         reported.status = str(body.get("status", ""))
         if reported.status != "passed":
-            where = str(body.get("where", ""))
-            reported.failure = Failure(last.text, header.seed, header.replay, str(file.parent), where=where)
             # `catches` is the hint for the failure. Traces of earlier releases have it only in their header.
             from_header = "" if failed_in_fixture(last.text) else header.catches
-            reported.failure.catches = str(body.get("catches", from_header))
-            reported.failure.rules = [str(rule) for rule in body.get("rules", [])]
+            reported.failure = Failure(
+                last.text,
+                header.seed,
+                header.replay,
+                str(file.parent),
+                where=str(body.get("where", "")),
+                catches=str(body.get("catches", from_header)),
+                rules=[str(rule) for rule in body.get("rules", [])],
+            )
             reported.hang_report = _read_text(file.parent / hang_report.FILE)
     return reported

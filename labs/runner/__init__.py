@@ -1,26 +1,38 @@
-"""The runner: `lab test` finds the graded tests, runs them in either world, and shows the results.
+"""Run graded tests in either world, and return their results. The runner prints nothing: it reports `run_events`.
+
+What to run:
 
 * `options`: The options of `lab test`. No other module declares them.
 * `selected_tests`: The tests that these options select.
-* `run_suites`: Starts pytest on the selected tests, and writes the results.
-* `dispatcher`: Runs tests side by side, each in a `forked_worker`.
-* `built_programs`: The built servers of a submission. `prebuild_plugin` builds them before the first test.
-* `disk_plugin`: Stops a run if the disk is full, and prunes `runs` afterwards.
-* `parametrization`: The runs of a test in each world.
-* `pytest_plugin`: Makes pytest run a graded test in real processes, in the simulation, or in both.
-* `pytest_options`, `pytest_selection`: The options of that plugin, and the tests that it lets plain `pytest` collect.
-* `pytest_entry`: Loads that plugin if plain `pytest` is run on graded tests, and leaves other projects alone.
-* `attempts`: The result of a test. `repeat_commands` repeat its run, and `sim_jobs` simulate it.
-* `one_test`: Runs one test, with `in_processes` and `process_run`, or with `in_simulation` and `seed_budget`.
-* `failure_artifacts`: Describes a failed run, and saves its logs, trace and history.
-* `display`: The terminal while the tests run. `progress_file` supplies the state of running tests.
-* `last_screen`: The end of a run. It has the figures of `points_summary`, the row of `stage_progress`, the rows of
-  `failure_text` and the commands of `next_steps`. `screen_rows` shares the terminal among them.
+* `parametrization`: A `Case` is one of these tests in one world, with its seeds.
+
+From a case to its `Attempt`:
+
+* `one_test`: Runs a case, with `in_processes` and `process_run`, or with `in_simulation`, `sim_jobs` and `seed_budget`.
+  Both return outcomes (`labs/cluster/outcome.py`).
+* `retries`: Decides from its outcomes whether a test in real processes runs again.
+* `attempts`: Folds the outcomes of a case into an `Attempt`.
+* `failures`: Makes a `Failure` from an outcome, with the commands of `repeat_commands`.
+* `failure_artifacts`, `captured_output`, `kept_files`: The files that a test leaves, and their limits.
+* `built_programs`: The built servers of a submission.
+
+A whole run:
+
+* `run_suites`: Builds the submission and runs all cases of `lab test`. Its result is a `finished_run`.
+* `active_run`: The folder, the sandbox and the runner of a run in progress.
+* `dispatcher`: Runs cases side by side, each in a `forked_worker`. `worker_counts` says how many.
+* `disk_check`: Stops a run if the disk is full, and prunes `runs`.
+* `explanation`: Explains the first failure. `lower_services` checks the services that the failing one uses.
 * `open_failures`: The record of each test's last result, and of the failures that are not fixed yet.
-* `code_versions`: Tells that record whether the code has changed.
-* `lower_services`: After a failure, checks the services that the failing one uses.
-* `captured_output`: What the servers wrote, for `lab test -s`.
-* `seed_search`: `lab test --for` simulates the tests with new seeds for a given time, to find rare failures.
+  `code_versions` tells it whether the code has changed.
+* `seed_search`: Simulates the tests with new seeds for a given time, for `lab test --for`.
+
+The adapter for pytest. No other module imports pytest:
+
+* `pytest_hooks`: Lets a pytest item run its case.
+* `pytest_main`: Starts pytest for `lab test`, with the cases as its items.
+* `pytest_plugin`: The plugin for plain pytest, with its `pytest_options` and its `pytest_selection`. `pytest_entry`
+  loads it if pytest is run on graded tests, and leaves other projects alone.
 
 How it works, and why:
 

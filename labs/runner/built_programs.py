@@ -1,19 +1,17 @@
 """The programs of a submission that is not in Python. A run builds each of them once for each world."""
 
-from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from labs.building import BuildFailed, NotBuilt, ProgressCallback, diagnosis
 from labs.building.go_simulation_build import build_for_simulation
-from labs.catalogue.graded_item import GradedItem, World
+from labs.catalogue.graded_item import World
+from labs.cluster.outcome import Outcome
 from labs.course.submission import SubmissionCommand, commands
 from labs.go.simulated_program import GoProgram
 from labs.machine import machine_limits
 from labs.processes.launcher import Launcher
-from labs.runner import repeat_commands
-from labs.runner.attempts import WorldReport
 from labs.runner.options import TestOptions
-from labs.scoring.results import Failure
+from labs.runner.parametrization import Case
 from labs.support import soft_limits
 
 MAX_QUOTED_LINES: Final = 4
@@ -38,14 +36,12 @@ class Program(NamedTuple):
     simulated: GoProgram | None = None
     """The program for the simulation, if the lab is in Go."""
 
-    def not_built(self, item: GradedItem, options: TestOptions, world: World, seed: int, folder: Path) -> WorldReport:
-        """Return the result of a test that cannot run, because this program could not be built."""
-        failure = Failure(self.error, seed, repeat_commands.replay(item, options, world, seed), str(folder))
-        if not self.has_verdict:
-            failure.cause = "machine limit" if self.error.startswith(soft_limits.PREFIX) else "not built"
-            return WorldReport("inconclusive", 1, [], failure, undecided=1)
-        failure.cause = "not loaded"
-        return WorldReport("failed", 1, [seed], failure)
+    def not_built(self, case: Case) -> Outcome:
+        """Return the outcome of a test that cannot run, because this program could not be built."""
+        if self.has_verdict:
+            return case.without_run("failed", self.error, "not loaded")
+        is_limit = self.error.startswith(soft_limits.PREFIX)
+        return case.without_run("inconclusive", self.error, "machine limit" if is_limit else "not built")
 
 
 class ProgramCache:

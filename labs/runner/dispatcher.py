@@ -1,91 +1,83 @@
-"""A pytest plugin of `lab test` that runs tests side by side, each in a worker process.
+"""Run the cases of `lab test` side by side, each in a worker process.
 
 A fixed number of tests always runs. More of them start while the machine has room (`labs/machine/spare_capacity.py`).
 pytest-xdist cannot do this: it starts all its workers at the beginning, and gives each its next test in advance.
 """
 
 from collections import deque
+from collections.abc import Generator, Sequence
 from multiprocessing.connection import wait
-from typing import Final
+from typing import Final, NamedTuple
 
-import pytest
-
+from labs.catalogue.order import essential_first_shares
 from labs.machine.spare_capacity import SpareCapacity
-from labs.runner.display import Reporter
-from labs.runner.forked_worker import Ended, Finished, Hang, PhaseReport, Worker
-from labs.runner.pytest_plugin import RUN_KEY, RUNNER_KEY, WORKERS_KEY, shares_of
+from labs.runner.active_run import ActiveRun
+from labs.runner.forked_worker import Ended, PhaseReport, Work, Worker
+from labs.runner.parametrization import Case
+from labs.runner.run_events import Finished, RunEvent, Tick
 from labs.support.run_folders import RunLock
 
 POLL_INTERVAL: Final = 0.2
 """Seconds between two updates of the terminal, and between two checks whether an extra test may start."""
 
 
-class Dispatcher:
-    """A pytest plugin that assigns tests to workers, and calls this process's hooks with their reports."""
+class Lost(NamedTuple):
+    """The worker of a case has ended before it could report the result. `Finished` follows."""
 
-    def __init__(self, workers: int, spare: SpareCapacity | None, reporter: Reporter) -> None:
+    case: str
+    reason: str
+
+
+class Dispatcher:
+    """Assigns cases to workers, and collects their messages."""
+
+    def __init__(self, run: ActiveRun, cases: Sequence[Case], workers: int, spare: SpareCapacity | None) -> None:
         """`workers` tests run at the same time, and as many more as `spare` admits."""
+        self._run = run
         self._usual = workers
         self._spare = spare
-        self._reporter = reporter
-        self._session: pytest.Session
-        self._shares: list[deque[pytest.Item]] = []
-        """The tests that have not started. A worker stays with one share, so it seldom has to load another lab."""
-        self._share_of: dict[Worker, deque[pytest.Item]] = {}
-        """All workers that were started, with their shares."""
-        self._running: dict[Worker, pytest.Item] = {}
-        self._idle: list[Worker] = []
-        reporter.has_own_thread = False  # workers are forked, see `Worker`
-
-    def pytest_configure(self, config: pytest.Config) -> None:
-        """Tell our other plugin how many workers there are."""
-        config.stash[WORKERS_KEY] = self._usual
-
-    @pytest.hookimpl(tryfirst=True)
-    def pytest_runtestloop(self, session: pytest.Session) -> bool | None:
-        """Run all tests."""
-        if session.testsfailed:  # a file could not be collected, which pytest's own loop reports
-            return None
-        self._session = session
-        is_in_order = session.config.getoption("maxfail")  # with -x, the user waits for the first failure
-        shares = [session.items] if is_in_order else shares_of(session.items, self._usual)
+        shares = [cases] if run.options.first else essential_first_shares(cases, lambda case: case.item.grade, workers)
         self._shares = [deque(share) for share in shares]
+        """The cases that have not started. A worker stays with one share, so it seldom has to load another lab."""
+        self._share_of: dict[Worker, deque[Case]] = {}
+        """All workers that were started, with their shares."""
+        self._running: dict[Worker, Case] = {}
+        self._idle: list[Worker] = []
+
+    def dispatch(self, work: Work) -> Generator[RunEvent | PhaseReport | Lost, None, None]:
+        """Let the workers do `work` with each case, and yield their messages. Closing the generator stops them."""
         try:
-            self._start_tests()
+            self._start_tests(work)
             while self._running:
-                self._receive()
-                self._start_tests()
-                self._reporter.refresh()
+                yield from self._receive()
+                self._start_tests(work)
+                yield Tick()
         finally:
             self._stop_workers()
-        while self._has_tests():  # the machine allows no further process, so each test has to report that
-            session.config.hook.pytest_runtest_protocol(item=max(self._shares, key=len).popleft(), nextitem=None)
-        if session.shouldfail:
-            raise session.Failed(session.shouldfail)
-        return True
 
-    def _has_tests(self) -> bool:
-        return any(self._shares) and not self._session.shouldfail
+    def unstarted(self) -> list[Case]:
+        """After `dispatch`, return the cases that got no worker, because the machine allows no further process."""
+        return [case for share in self._shares for case in share]
 
-    def _start_tests(self) -> None:
+    def _start_tests(self, work: Work) -> None:
         self._idle = [worker for worker in self._idle if not worker.connection.poll()]  # the others have been killed
-        while self._has_tests() and (len(self._running) < self._usual or self._has_room_for_extra_test()):
+        while any(self._shares) and (len(self._running) < self._usual or self._has_room_for_extra_test()):
             try:
-                worker = self._idle.pop() if self._idle else self._start_worker()
+                worker = self._idle.pop() if self._idle else self._start_worker(work)
             except OSError:  # go on with the workers that exist
                 return
             self._start_test(worker)
-        while self._idle and not self._has_tests():
+        while self._idle and not any(self._shares):
             self._idle.pop().stop()
 
     def _has_room_for_extra_test(self) -> bool:
         if self._spare is None or len(self._running) >= self._spare.max_tests:
             return False
         # While a test runs alone, the cores idle on purpose. Extra tests would wait for it, and then all begin at once.
-        return self._spare.admits_test() and not RunLock(self._session.config.stash[RUN_KEY].folder).is_exclusive()
+        return self._spare.admits_test() and not RunLock(self._run.run.folder).is_exclusive()
 
-    def _start_worker(self) -> Worker:
-        worker = Worker(self._session, self._share_of)
+    def _start_worker(self, work: Work) -> Worker:
+        worker = Worker(self._run, work, self._share_of)
         number = len(self._share_of)
         self._share_of[worker] = self._shares[number] if number < len(self._shares) else deque()
         return worker
@@ -93,36 +85,28 @@ class Dispatcher:
     def _start_test(self, worker: Worker) -> None:
         if not self._share_of[worker]:
             self._share_of[worker] = max(self._shares, key=len)
-        item = self._running[worker] = self._share_of[worker].popleft()
-        item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
-        worker.send(self._session.items.index(item))
+        self._running[worker] = self._share_of[worker].popleft()
+        worker.start(self._running[worker].id)
 
-    def _receive(self) -> None:
-        """Handle the messages that have arrived, or wait a moment for one."""
-        config = self._session.config
+    def _receive(self) -> Generator[RunEvent | PhaseReport | Lost, None, None]:
+        """Yield the messages that have arrived, or wait a moment for one."""
         ready = wait([worker.connection for worker in self._running], POLL_INTERVAL)
         for worker in [worker for worker in self._running if worker.connection in ready]:
-            match worker.receive():
-                case PhaseReport(serialized):
-                    report = config.hook.pytest_report_from_serializable(config=config, data=serialized)
-                    config.hook.pytest_runtest_logreport(report=report)
-                case Hang(test, explanation):
-                    config.stash[RUNNER_KEY].explain_early(test, explanation)
-                case Finished():
-                    self._finish(worker)
-                    self._idle.append(worker)
-                case Ended(reason, has_crashed):
-                    item = self._running[worker]
-                    report = pytest.TestReport(
-                        item.nodeid, item.location, {}, "failed", reason, "call", is_inconclusive=not has_crashed
-                    )
-                    config.hook.pytest_runtest_logreport(report=report)
-                    self._finish(worker)
-                    worker.stop()
-
-    def _finish(self, worker: Worker) -> None:
-        item = self._running.pop(worker)
-        item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
+            case, message = self._running[worker], worker.receive()
+            if isinstance(message, Ended):
+                worker.stop()
+                yield Lost(case.id, message.reason)
+                attempt = self._run.broken_attempt(
+                    case, message.reason, "error" if message.has_crashed else "inconclusive"
+                )
+                message = Finished(case.id, attempt)
+            elif isinstance(message, Finished):
+                self._idle.append(worker)
+            if isinstance(message, Finished):
+                del self._running[worker]
+                if self._run.options.first and message.attempt and message.attempt.failure:
+                    self._shares = []
+            yield message
 
     def _stop_workers(self) -> None:
         for worker in self._share_of:

@@ -1,4 +1,4 @@
-"""A process that runs the tests which the dispatcher sends to it, one at a time.
+"""A process that runs the cases which the dispatcher sends to it, one at a time.
 
 It is forked from the main process of `lab test`, which has already collected the tests and built the submission. So it
 starts in milliseconds, and shares most of its memory.
@@ -6,18 +6,17 @@ starts in milliseconds, and shares most of its memory.
 
 import os
 import signal
-import sys
 import traceback
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from multiprocessing.connection import Connection, Pipe
 from typing import Any, Final, NamedTuple, NoReturn
 
 import psutil
-import pytest
 
 from labs.processes import process_control
-from labs.runner.pytest_plugin import RUNNER_KEY, SANDBOX_KEY
+from labs.runner.active_run import ActiveRun
+from labs.runner.run_events import RunEvent
 from labs.support.exit_status import redirect_to_devnull
 
 STOP_SIGNALS: Final = {signal.SIGINT, signal.SIGTERM}
@@ -26,20 +25,9 @@ EXIT_TIMEOUT: Final = 8.0
 
 
 class PhaseReport(NamedTuple):
-    """Pytest's report about one phase of the running test."""
+    """Pytest's report about one phase of the running test. The main process needs it for `--junit`."""
 
     serialized: dict[str, Any]
-
-
-class Hang(NamedTuple):
-    """The arguments for `Runner.explain_early`."""
-
-    test: str
-    explanation: str
-
-
-class Finished(NamedTuple):
-    """The test is over, and the worker waits for the next."""
 
 
 class Ended(NamedTuple):
@@ -50,13 +38,15 @@ class Ended(NamedTuple):
     """Whether the test's servers may have caused that. Otherwise, the test gets no verdict."""
 
 
-Message = PhaseReport | Hang | Finished | Ended
+Message = RunEvent | PhaseReport | Ended
+Work = Callable[[str, Callable[[PhaseReport], None]], None]
+"""Runs the case with this id, and sends its reports. The last event of its `ActiveRun` must be `Finished`."""
 
 
 class Worker:
     """The main process's handle for a worker."""
 
-    def __init__(self, session: pytest.Session, others: Iterable["Worker"]) -> None:
+    def __init__(self, run: ActiveRun, work: Work, others: Iterable["Worker"]) -> None:
         """Start a worker. Raises `OSError`.
 
         This process must have only one thread. A lock that another thread holds would stay locked in the worker.
@@ -69,16 +59,16 @@ class Worker:
             if pid == 0:
                 for worker in (self, *others):
                     worker.connection.close()  # or else the workers would not notice when the main process closes them
-                _Child(session, workers_end).main(parent)
+                _main(run, work, workers_end, parent)
             self._process = psutil.Process(pid)
         finally:
             workers_end.close()
             signal.pthread_sigmask(signal.SIG_SETMASK, signals_before)
 
-    def send(self, test: int) -> None:
-        """Run the test with this index in `session.items`."""
+    def start(self, case: str) -> None:
+        """Run the case with this id."""
         with suppress(OSError):  # the worker has just died, which `receive` will report
-            self.connection.send(test)
+            self.connection.send(case)
 
     def receive(self) -> Message:
         """Wait for the worker's next message."""
@@ -110,54 +100,36 @@ class Worker:
             return int(self._process.wait() or 0)
 
 
-class _Child:
-    """The worker itself. It is also a plugin, which forwards pytest's reports."""
-
-    def __init__(self, session: pytest.Session, connection: Connection) -> None:
-        self._session = session
-        self._config = session.config
-        self._connection = connection
-
-    def main(self, parent: int) -> NoReturn:
-        """Run tests until the connection is closed. Never return, because the callers belong to the main process."""
+def _main(run: ActiveRun, work: Work, connection: Connection, parent: int) -> NoReturn:
+    """Run cases until the connection is closed. Never return, because the callers belong to the main process."""
+    try:
         try:
-            try:
-                self._set_up(parent)
-                self._run_tests()
-            finally:
-                for number in STOP_SIGNALS:  # Ctrl-C is followed by the main process's SIGTERM
-                    signal.signal(number, signal.SIG_IGN)
-                self._config.stash[RUNNER_KEY].close()
-        except KeyboardInterrupt:
-            self._connection.send(Ended("the process that ran this test was told to stop.", has_crashed=False))
-        except Exception as error:  # in the sandbox, servers can use up the harness's memory
-            self._connection.send(Ended(traceback.format_exc(), has_crashed=isinstance(error, MemoryError)))
+            _set_up(run, connection, parent)
+            while case := _next_case(connection):
+                work(case, connection.send)
         finally:
-            os._exit(1)
+            for number in STOP_SIGNALS:  # Ctrl-C is followed by the main process's SIGTERM
+                signal.signal(number, signal.SIG_IGN)
+            run.close()
+    except KeyboardInterrupt:
+        connection.send(Ended("the process that ran this test was told to stop.", has_crashed=False))
+    except Exception as error:  # in the sandbox, servers can use up the harness's memory
+        connection.send(Ended(traceback.format_exc(), has_crashed=isinstance(error, MemoryError)))
+    finally:
+        os._exit(1)
 
-    def _set_up(self, parent: int) -> None:
-        process_control.die_with_parent(parent)  # when this worker dies, its fork servers stop their servers
-        redirect_to_devnull(0, 1, 2)
-        sys.stdout, sys.stderr = sys.__stdout__, sys.__stderr__  # the reporter's display may have replaced them
-        for plugin in self._config.invocation_params.plugins or ():  # these are for the main process
-            self._config.pluginmanager.unregister(plugin)
-        self._config.pluginmanager.register(self)
-        runner = self._config.stash[RUNNER_KEY]
-        runner.explain_early = lambda test, explanation: self._connection.send(Hang(test, explanation))
-        if sandbox := self._config.stash[SANDBOX_KEY]:
-            sandbox.enter()  # a network of its own, so that the servers of different tests cannot talk to each other
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, STOP_SIGNALS)
 
-    def _run_tests(self) -> None:
-        while True:
-            try:
-                test = self._connection.recv()
-            except EOFError:
-                return
-            self._config.hook.pytest_runtest_protocol(item=self._session.items[test], nextitem=None)
-            self._connection.send(Finished())
+def _set_up(run: ActiveRun, connection: Connection, parent: int) -> None:
+    process_control.die_with_parent(parent)  # when this worker dies, its fork servers stop their servers
+    redirect_to_devnull(0, 1, 2)
+    run.notify = connection.send
+    if run.sandbox:
+        run.sandbox.enter()  # a network of its own, so that the servers of different tests cannot talk to each other
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, STOP_SIGNALS)
 
-    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        """Send a report to the main process."""
-        serialized = self._config.hook.pytest_report_to_serializable(config=self._config, report=report)
-        self._connection.send(PhaseReport(serialized))
+
+def _next_case(connection: Connection) -> str | None:
+    try:
+        return str(connection.recv())
+    except EOFError:
+        return None

@@ -27,7 +27,7 @@ from labs.course.manifest import Suite
 from labs.course.submission import commands, packages
 from labs.go.simulated_program import GoProgram
 from labs.runner.built_programs import simulated_program
-from labs.runner.failure_artifacts import failure_of
+from labs.runner.failures import failure_of
 from labs.runner.open_failures import WORLDS, Record, Verdict
 from labs.runner.options import TestOptions
 from labs.runner.sim_jobs import job_for
@@ -145,7 +145,7 @@ class LowerServices:
             if outcome.status == "passed":
                 self._record.add_first_seed(test, None)
             elif outcome.status == "failed":
-                self._record.add_first_seed(test, failure_of(test, outcome, replay="", folder=""))
+                self._record.add_first_seed(test, failure_of(test, outcome))
 
     def _is_worth_running(self, test: GradedItem) -> bool:
         """Whether the test's service is begun, and its failure would be shown in place of the one that is known."""

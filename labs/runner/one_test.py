@@ -1,28 +1,30 @@
-"""Run one graded test in either world."""
+"""Run one case of a graded test in its world, and return its `Attempt`."""
 
-from collections.abc import Callable, Sequence
+import time
 from contextlib import nullcontext
-from dataclasses import replace
-from pathlib import Path
 
 from labs.catalogue.course_overrides import course_tests
-from labs.catalogue.graded_item import GradedItem, World
+from labs.cluster.outcome import Outcome
 from labs.course.submission import check_runnable
 from labs.machine import machine_limits
 from labs.processes.launcher import Launcher
-from labs.runner import repeat_commands
-from labs.runner.attempts import WorldReport
+from labs.runner import captured_output
+from labs.runner.attempts import attempt_of, deciding
 from labs.runner.built_programs import ProgramCache
+from labs.runner.failures import failure_of
 from labs.runner.in_processes import ProcessRunner
 from labs.runner.in_simulation import SimRunner
 from labs.runner.options import TestOptions
-from labs.scoring.results import Failure
+from labs.runner.parametrization import Case
+from labs.runner.retries import blamed_on_limit
+from labs.runner.run_events import Hung, Listener, Printed, ignore
+from labs.scoring.results import Attempt, RepeatStatus
 from labs.support.exit_status import BadUsage
 from labs.support.run_folders import RunLock
 
 
 class Runner:
-    """Runs the tests of one pytest process.
+    """Runs tests, one at a time.
 
     The tests share the options, the processes that start servers (`ForkServerPool`), and the workers of the simulation.
     """
@@ -43,92 +45,69 @@ class Runner:
         self.simulation = SimRunner(self.programs, options, sim_workers)
         self._reached_limit = ""
         """In grading, the message about a limit of the machine that a test has reached."""
-        self.explain_early: Callable[[str, str], None] = lambda test, explanation: None
-        """Called with the id and the explanation of an essential test that has hung, before it is repeated.
-
-        The second run only decides about the points, so the user need not wait for it to read the explanation.
-        """
 
     def close(self) -> None:
         """Stop all processes that were started."""
         self.simulation.close()
         self.processes.close()
 
-    def run(self, item: GradedItem, world: World, seeds: Sequence[int], folder: Path) -> WorldReport:
-        """Run the test in one world. The simulation tries the seeds until one fails. Real processes use the first."""
-        failure = Failure("", seeds[0], repeat_commands.replay(item, self.options, world, seeds[0]), str(folder))
-        limit = self._reached_limit  # the submission gets no grade, so its other tests would only waste time
-        if not limit:
-            try:
-                report = self._run(item, world, seeds, folder)
-            except Exception as error:
-                if not (limit := machine_limits.explain(error)):
-                    raise
-                failure.message = str(error) or type(error).__name__
-            else:
-                if self.options.is_grading and report.failure and report.failure.cause == "machine limit":
-                    self._reached_limit = report.failure.message.partition("\n")[0]
-                return report
-        failure.blame_limit(limit)
-        return WorldReport("inconclusive", 1, [], failure, undecided=1)
+    def run(self, case: Case, notify: Listener = ignore) -> Attempt:
+        """Run a case, and return its result."""
+        started = time.monotonic() - self.simulation.seconds_so_far(case)
+        try:
+            outcomes = self._outcomes(case, notify)
+            repeat = self._repeat_if_essential(case, outcomes, notify)
+        except Exception as error:
+            if not (limit := machine_limits.explain(error)):
+                raise
+            outcomes = [blamed_on_limit(case.without_run("error", str(error) or type(error).__name__), limit)]
+            return attempt_of(case, self.options, outcomes, time.monotonic() - started)
+        shown = deciding(outcomes)
+        if self.options.is_grading and shown.finding.cause == "machine limit":
+            self._reached_limit = shown.message.partition("\n")[0]
+        return attempt_of(case, self.options, outcomes, time.monotonic() - started, repeat)
 
-    def _run(self, item: GradedItem, world: World, seeds: Sequence[int], folder: Path) -> WorldReport:
-        package = item.suite.package
-        if self.options.submission is not None:
-            try:
-                check_runnable(self.options.course, self.options.submission, package, world, self.options.sandbox)
-            except BadUsage as error:
-                machine_limits.raise_if_reached(error, "go")  # `go env` may have failed
-                return WorldReport("error", 0, [], Failure(str(error), seeds[0], "", str(folder), cause="not loaded"))
-        program = self.programs.get(package, world)
-        if program.error:
-            return program.not_built(item, self.options, world, seeds[0], folder)
-        if world == "process":
-            report = self.processes.run(item, seeds[0], folder)
+    def _outcomes(self, case: Case, notify: Listener) -> list[Outcome]:
+        """Return an outcome for each seed that counts."""
+        if obstacle := self._obstacle(case):
+            return [obstacle]
+        if case.world == "process":
+            outcomes = self.processes.run(case, notify)
         else:
             with nullcontext() if self._lock is None else self._lock.hold(alone=False):
-                report = self.simulation.run(item, seeds, folder)
-            _excuse_limit(report, program.language, folder)
-        has_failed = report.failure and report.status == "failed" and report.failure.cause != "not loaded"
-        if has_failed and course_tests(self.options.course).grade(item).essential:
-            self._repeat(item, world, report, folder)
-        failure = report.failure
-        # If a server has reached `breakpoint()` but could not show a prompt, tell the user how to get one.
-        if failure and failure.finding.server_error == "breakpoint":
-            without_sandbox = replace(self.options, sandbox=False, limits=None, reference=None)
-            failure.replay = repeat_commands.replay(item, without_sandbox, "sim", failure.seed)
-            failure.message += f"\nFor a pdb prompt, simulate one test with one seed, in a terminal:\n{failure.replay}"
-        return report
+                outcomes = self.simulation.run(case, notify)
+        if self.options.show_output:
+            notify(Printed(case.id, captured_output.save(case.folder, deciding(outcomes))))
+        return outcomes
 
-    def _repeat(self, item: GradedItem, world: World, report: WorldReport, folder: Path) -> None:
-        """Repeat an essential test that has failed, with a new seed, and note the result in the report.
+    def _obstacle(self, case: Case) -> Outcome | None:
+        """Return the outcome of a case that cannot run, or else None."""
+        options, package = self.options, case.item.suite.package
+        if self._reached_limit:  # the submission gets no grade, so its other tests would only waste time
+            return blamed_on_limit(case.without_run("error", ""), self._reached_limit)
+        if options.submission is not None:
+            try:
+                check_runnable(options.course, options.submission, package, case.world, options.sandbox)
+            except BadUsage as error:
+                machine_limits.raise_if_reached(error, "go")  # `go env` may have failed
+                return case.without_run("error", str(error), "not loaded")
+        program = self.programs.get(package, case.world)
+        return program.not_built(case) if program.error else None
+
+    def _repeat_if_essential(self, case: Case, outcomes: list[Outcome], notify: Listener) -> RepeatStatus:
+        """If the test is essential and has failed, repeat it with a new seed, and return the result.
 
         A second failure limits the suite to half of its points. That is meant for a solution without replication, which
         fails every time. A subtle mistake rarely fails twice, and must not cost that much.
         """
-        assert report.failure
-        if world == "process" and self.processes.has_hung:
+        item, failed = case.item, deciding(outcomes)
+        is_essential = course_tests(self.options.course).grade(item).essential
+        if not is_essential or failed.status != "failed" or failed.finding.cause == "not loaded":
+            return ""
+        if failed.process.has_hung:
+            failure = failure_of(item, failed)
             heading = f"{item.grade.title}: this essential test hangs. It now runs once more, only for the points."
-            self.explain_early(item.id, f"{heading}\n{report.failure.message}\n{report.failure.hang_report}")
-        seed = report.failure.seed + report.runs
-        runner = self.processes if world == "process" else self.simulation
-        status = runner.repeat(item, seed, folder / "repeated")
-        if status == "passed":
-            report.repeat = "passed"
-            if world == "process":
-                report.failure.search = self.processes.search(item.for_episode(report.failure.episode), report.failure)
-        elif status == "failed":
-            report.repeat = "failed"
-        else:
-            report.repeat = "inconclusive"
-            report.failure.message += "\nThis essential test was repeated, but the second run gave no verdict."
-
-
-def _excuse_limit(report: WorldReport, language: str, folder: Path) -> None:
-    """Make the report of a simulated test inconclusive if a limit of the machine has ended a process."""
-    failure = report.failure
-    if failure is None or (report.status != "error" and failure.finding.symptom != "stop"):
-        return
-    if limit := machine_limits.explain(failure.message, language, folder.parent):
-        failure.blame_limit(limit)
-        report.status, report.failed_seeds, report.undecided = "inconclusive", [], 1
+            notify(Hung(case.id, f"{heading}\n{failure.message}\n{failure.hang_report}"))
+        runner = self.processes if case.world == "process" else self.simulation
+        status = runner.repeat(case, failed.seed + len(outcomes)).status
+        return "inconclusive" if status == "error" else status

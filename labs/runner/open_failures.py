@@ -98,26 +98,14 @@ class Verdict(msgspec.Struct, omit_defaults=True):
         """Whether the test has passed with this code, and has no open failure."""
         return self.code == code and not self.is_open(code)
 
-    def add_failure(self, code: str, failure: Failure, run: SimRun | None) -> Change | None:
-        """Note a failure, and say what has changed. The first real result of a test is no change."""
-        signature = _signature(failure)
-        first_seed, last_seed = self.passed_seeds
-        change: Change | None
-        if not self.code or self.is_unwritten:
-            change = None
-        elif self.failure:
-            change = "failing as before" if signature == self.failure else "failing differently"
-        elif run is None or first_seed <= run.seed <= last_seed:
-            change = "newly failing"
-        else:
-            change = "failing with a new seed"
-        self.code, self.failure, self.headline = code, signature, headline(failure.message)
+    def add_failure(self, code: str, failure: Failure, run: SimRun | None) -> None:
+        """Note a failure. `run` is None in real processes."""
+        self.code, self.failure, self.headline = code, _signature(failure), headline(failure.message)
         self.symptom = failure.finding.symptom
         self.folder = _in_runs(failure.folder) or self.folder
         self.failed_code = [code, *(other for other in self.failed_code if other != code)][:MAX_FAILED_VERSIONS]
         if run is not None:
             self.add_failed_run(run)
-        return change
 
     def add_failed_run(self, run: SimRun) -> None:
         """Note that this run must pass before the test counts as fixed."""
@@ -132,14 +120,26 @@ class Verdict(msgspec.Struct, omit_defaults=True):
         closed.sort(key=lambda failed: failed.run.seed == 1)  # seed 1 runs anyway, so it is forgotten first
         self.failed_runs = [failed for failed in self.failed_runs if failed not in closed[MAX_CLOSED_RUNS:]]
 
-    def add_pass(self, code: str, repeated: Collection[SimRun]) -> Change | None:
-        """Note that the test has passed, also in the runs `repeated`. Say whether it now counts as fixed."""
+    def add_pass(self, code: str, repeated: Collection[SimRun]) -> None:
+        """Note that the test has passed, also in the runs `repeated`. It may now count as fixed."""
         self.code = code
         self.close_runs(repeated)
-        if not self.failure or self.open_runs or code in self.failed_code:
-            return None
-        self.failure = ""
-        return "fixed"
+        if not self.open_runs and code not in self.failed_code:
+            self.failure = ""
+
+
+def _change(before: Verdict, after: Verdict, attempts: list[Attempt]) -> Change | None:
+    """Say how a test's verdict has changed with these attempts. The first real result of a test is no change."""
+    failed = next((attempt for attempt in attempts if attempt.failure), None)
+    if failed is None or failed.failure is None:
+        return "fixed" if before.failure and not after.failure else None
+    if not before.code or before.is_unwritten:
+        return None
+    if before.failure:
+        return "failing as before" if after.failure == before.failure else "failing differently"
+    first_seed, last_seed = before.passed_seeds
+    is_known_seed = failed.world == "process" or first_seed <= failed.failure.seed <= last_seed
+    return "newly failing" if is_known_seed else "failing with a new seed"
 
 
 def _in_runs(folder: str) -> str:
@@ -246,23 +246,31 @@ class Record:
             runs = [run for run in runs if run.episode == options.episode]
         return runs
 
+    def save_copy(self, file: Path) -> None:
+        """Write a copy of this record, for `TestOptions.since`."""
+        file.write_bytes(msgspec.json.encode(self._saved))
+
     def add_results(self, results: Iterable[tuple[GradedItem, list[Attempt]]]) -> dict[Change, list[str]]:
         """Save the attempts at each test in one world. Return the titles of the tests with each kind of change."""
         # Ask first what this run has repeated. A run in another terminal may have added a failure since.
-        with_repeated = [(test, attempts, self.runs_to_repeat(test)) for test, attempts in results]
+        with_verdict = []
+        for test, attempts in results:
+            if decided := [attempt for attempt in attempts if _has_verdict(attempt)]:
+                with_verdict.append((test, decided, self.runs_to_repeat(test)))
         with self._updating():
-            changes = [(test, self._add_result(test, attempts, repeated)) for test, attempts, repeated in with_repeated]
+            before = _read(self._options.since) or _copy(self._saved)
+            for test, attempts, repeated in with_verdict:
+                self._add_result(test, attempts, repeated)
         titles: dict[Change, list[str]] = {}
-        for test, change in changes:
+        for test, attempts, _ in with_verdict:
+            world = attempts[0].world
+            change = _change(before.verdict(test.id, world), self.verdict(test, world), attempts)
             fails_in_other_world = change == "fixed" and (self.failing_world(test) or self.open_runs(test, "process"))
             if change and not fails_in_other_world:
                 titles.setdefault(change, []).append(test.grade.title)
         return titles
 
-    def _add_result(self, test: GradedItem, attempts: list[Attempt], repeated: list[SimRun]) -> Change | None:
-        attempts = [attempt for attempt in attempts if _has_verdict(attempt)]
-        if not attempts:
-            return None
+    def _add_result(self, test: GradedItem, attempts: list[Attempt], repeated: list[SimRun]) -> None:
         world = attempts[0].world
         verdict = self.verdict(test, world)
         first_seed = self._options.seeds_from()[0]
@@ -270,12 +278,12 @@ class Record:
             seeds_before = range(first_seed, first_seed + attempts[0].runs - 1)
             verdict.close_runs([SimRun(seed, self._options.episode or "") for seed in seeds_before])
             run = SimRun(failure.seed, failure.episode) if world == "sim" else None
-            return verdict.add_failure(self.code(test), failure, run)
-        if self._options.episode:  # one episode that passes says nothing about the others
-            is_repeat = world == "sim" and repeated
-            return verdict.add_pass(self.code(test), repeated) if is_repeat else None
-        verdict.passed_seeds = first_seed, first_seed + attempts[0].runs - 1
-        return verdict.add_pass(self.code(test), repeated)
+            verdict.add_failure(self.code(test), failure, run)
+        elif not self._options.episode:
+            verdict.passed_seeds = first_seed, first_seed + attempts[0].runs - 1
+            verdict.add_pass(self.code(test), repeated)
+        elif world == "sim" and repeated:  # otherwise, one episode that passes says nothing about the others
+            verdict.add_pass(self.code(test), repeated)
 
     def add_first_seed(self, test: GradedItem, failure: Failure | None) -> None:
         """Save the result of simulating a test with seed 1 alone."""
@@ -355,6 +363,10 @@ def _read(file: Path | None) -> SavedRecord | None:
         return msgspec.json.decode(file.read_bytes(), type=SavedRecord) if file else None
     except (OSError, msgspec.MsgspecError):
         return None
+
+
+def _copy(saved: SavedRecord) -> SavedRecord:
+    return msgspec.json.decode(msgspec.json.encode(saved), type=SavedRecord)
 
 
 def _write(file: Path, saved: SavedRecord) -> None:

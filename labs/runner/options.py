@@ -209,8 +209,14 @@ class TestOptions:
     )
     builds: Path | None = _option("--builds", type=FOLDER, metavar="DIR", hidden=True)
     """The folder for builds. In grading, each submission has its own."""
+    is_grading: bool = _option("--grading", "is_grading", default=False, is_flag=True, hidden=True)
+    """Whether `lab grade` has started this run."""
     watched: bool = _option("--watched", default=False, is_flag=True, hidden=True)
     """Whether `--watch` has started this run, and either hides it or offers keys in place of its commands."""
+    run_name: str | None = _option("--run-name", metavar="NAME", hidden=True)
+    """The name of the run's folder in `runs`. `--watch` chooses it, so that it knows which folder is its own."""
+    since: Path | None = _option("--since", type=NEW_FILE, metavar="FILE", hidden=True)
+    """A copy of the record, to compare the results with. Under `--watch`, it is from before the latest save."""
     reference: str | None = _option(
         "--reference",
         type=_BaseLabs(),
@@ -224,11 +230,6 @@ class TestOptions:
     def worlds(self) -> tuple[Literal["process", "sim"], ...]:
         """The worlds in which each test runs."""
         return ("process", "sim") if self.world == "both" else (self.world,)
-
-    @property
-    def is_grading(self) -> bool:
-        """Whether `lab grade` has started this run."""
-        return self.builds is not None
 
     @property
     def lends(self) -> tuple[str, ...] | None:

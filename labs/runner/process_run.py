@@ -1,12 +1,15 @@
-"""One run of a graded test in real processes: start the cluster, run the test, judge it, and stop the cluster."""
+"""One run of a graded test in real processes, from its cluster to its `Outcome`."""
 
 import asyncio
 from collections import deque
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import wraps
 from itertools import chain
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
 
 from common.host import CallFailed, CallRefused
 from common.snapshot import Snapshot
@@ -14,14 +17,14 @@ from labs import linearizability
 from labs.catalogue.graded_item import GradedItem
 from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, hang_report, log_warnings
 from labs.cluster.final_state import query_final_state
-from labs.cluster.grading import NoStart, in_episode, run_graded_test
-from labs.cluster.verdicts import NotLinearizable, describe, judge, message_of, status_of
+from labs.cluster.grading import GradedTest, NoStart
+from labs.cluster.outcome import Outcome, ProcessDetails, outcome_of
+from labs.cluster.verdicts import NotLinearizable, describe, run_check_judge
 from labs.machine import machine_limits
 from labs.processes.forkserver_client import NotConfined, PackageNotImported
 from labs.processes.launcher import Launcher
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
-from labs.runner.failure_artifacts import line_of_test, log_tails
-from labs.scoring.results import Failure, Status
+from labs.runner.retries import blamed_on_limit
 from labs.simulation import task_errors
 from labs.support import disk_space
 from labs.support.soft_limits import Limit
@@ -31,20 +34,21 @@ MIN_HANG_SECONDS: Final = 3.0
 """If a test fails within this many seconds, it does not count as hung, even if it failed by a timeout."""
 MAX_TASK_ERRORS: Final = 10
 """At most this many errors of each server's tasks go into the description of a failure."""
-BUSY_ADVICE: Final = "Try again when the machine is less busy."
+
+
+class _Evidence(NamedTuple):
+    """The fields of an `Outcome` that can be found out only while the servers still run."""
+
+    logs: dict[str, str]
+    stuck: str = ""
+    has_hung: bool = False
 
 
 class ProcessRun:
-    """A test with its cluster. If the test does not pass, the reason is written into `failure`."""
+    """A test with its cluster."""
 
     def __init__(
-        self,
-        item: GradedItem,
-        cluster: ProcessCluster,
-        launcher: Launcher,
-        folder: Path,
-        failure: Failure,
-        shares_machine: bool = False,
+        self, item: GradedItem, cluster: ProcessCluster, launcher: Launcher, folder: Path, shares_machine: bool = False
     ) -> None:
         """`shares_machine` says whether other tests may be running, and may use up a limit of the machine."""
         self._shares_machine = shares_machine
@@ -52,7 +56,6 @@ class ProcessRun:
         self._cluster = cluster
         self._launcher = launcher
         self._folder = folder
-        self._failure = failure
         self._load_monitor = launcher.watch(cluster)
         self._lacked_memory = False
         self._own_errors = deque[str](maxlen=MAX_TASK_ERRORS)
@@ -60,40 +63,44 @@ class ProcessRun:
         self._is_disk_full = False
         self._file_limit: Limit | None = None
         """The limit for open files, if the harness was close to it when the test failed."""
-        self.advice = BUSY_ADVICE
-        """What the user can do if the test stays inconclusive."""
-        self.has_hung = False
-        """Whether the test failed after a long wait. A second run would then keep the user waiting, too."""
 
-    async def run(self, limit: float) -> Status:
-        """Run the test with this time limit in seconds, and return its status."""
+    async def run(self) -> Outcome:
+        """Run the test, and stop its cluster."""
         if not self._launcher.is_trusted:
             # Untrusted servers can make many of our tasks fail, and pytest would save each printed error in a file.
             asyncio.get_running_loop().set_exception_handler(self._note_task_error)
+        evidence = _Evidence({})
         try:
             async with self._cluster:
                 self._load_monitor.start()
                 try:
-                    await self._test(limit)
+                    await self._test()
                 except asyncio.CancelledError:
                     _silence_task_errors()
                     raise
                 except Exception as error:
                     self._stop_measuring()  # delays during the investigation must not count as a busy machine
                     _silence_task_errors()
-                    await self._investigate(error)
+                    evidence = await self._investigate(error)
                     raise
                 finally:
                     self._stop_measuring()
         except Exception as error:
-            status = status_of(error)
-            self._failure.message = message_of(error, self._cluster)
-            self._failure.finding = describe(error, self._cluster)
-            self._failure.cause = self._failure.finding.cause
-            if self._blames_limit(error) or status == "inconclusive":
-                return "inconclusive"
-            return self._failed(error) if status == "failed" else self._crashed(error)
-        return "passed"
+            return self._with_blame(self._outcome(error, evidence), error)
+        return self._outcome(None, evidence)
+
+    def _outcome(self, error: Exception | None, evidence: _Evidence) -> Outcome:
+        outcome, original_paths = outcome_of(self._cluster, error), self._launcher.original_paths
+        return replace(
+            outcome,
+            message=original_paths(outcome.message),
+            folder=str(self._folder),
+            real_seconds=self._cluster.now(),
+            stuck=original_paths(evidence.stuck),
+            answers=self._cluster.last_answers,
+            logs={name: original_paths(log) for name, log in evidence.logs.items()},
+            process=ProcessDetails(has_hung=evidence.has_hung),
+        )
 
     def _note_task_error(self, _loop: object, context: dict[str, object]) -> None:
         """Remember, but do not print, the error of a task that nobody waits for."""
@@ -106,74 +113,63 @@ class ProcessRun:
         self._load_monitor.stop()
         self._cluster.stop_recording()
 
-    async def _test(self, limit: float) -> None:
-        cluster = self._cluster
-        await cluster.prepare()
-        try:
-            async with asyncio.timeout(limit) as timeout:
-                await run_graded_test(in_episode(self._item.function, self._item.episode), cluster)
-        except TimeoutError as error:
-            if not timeout.expired():
-                raise
-            cluster.check()
-            raise NotInTime(f"the test had not finished after {limit:g} s, its time limit") from error
-        except (AssertionError, CallFailed, CallRefused):
-            cluster.check()  # if a server stopped by itself, report that instead, because it is the cause
-            raise
-        cluster.check()
-        await cluster.check_resources()
-        cluster.stop_recording()
-        await cluster.close()  # stop the servers, because the harness cannot watch them while `judge` runs
+    async def _test(self) -> None:
+        await self._cluster.prepare()
+        await run_check_judge(_with_time_limit(self._item), self._cluster)
         if self._lacked_memory:  # the task that ran out of memory may have been about to cause a fault
             raise MemoryError("the harness ran out of memory during this test")
-        judge(cluster)
 
-    async def _investigate(self, error: Exception) -> None:
-        """Note what the servers have written and where they wait, while they still run."""
-        cluster, failure = self._cluster, self._failure
+    async def _investigate(self, error: Exception) -> _Evidence:
+        """Find out what the servers have written and where they wait."""
+        cluster = self._cluster
         # Ask now, because closing the cluster frees its connections and the space of its logs.
         self._file_limit = machine_limits.nearly_used_up_files()
         self._is_disk_full = disk_space.is_full(self._folder)
         if self._is_disk_full:
-            return
-        finding = describe(error, cluster)
-        failure.where = line_of_test(self._item, finding.frames)
+            return _Evidence({})
+        subject = describe(error, cluster).subject
         logs = {name: cluster.log(name) for name in cluster.names}
-        if not isinstance(error, ServerStopped):  # this error already shows the log of its server
-            failure.logs = log_tails(logs)
-        if isinstance(error, NotInTime | CallFailed):
-            self.has_hung = cluster.now() >= MIN_HANG_SECONDS
-            failure.hang_report = await _stuck(cluster, self._folder)
-        else:
-            notes = log_warnings.describe(logs.values())
-            if type(error) in (AssertionError, NoStart) and self._launcher.is_trusted:
-                with suppress(AssertionError):  # a later mistake must not hide this one
-                    notes += _task_errors(await hang_report.take_snapshots(cluster))
-            failure.hang_report = notes.rstrip()
+        is_hang = isinstance(error, NotInTime | CallFailed)
+        has_hung = is_hang and cluster.now() >= MIN_HANG_SECONDS
+        stuck = await _stuck(cluster, self._folder) if is_hang else log_warnings.describe(logs.values())
         if self._launcher.is_trusted:
-            await query_final_state(cluster, finding.subject)
+            if type(error) in (AssertionError, NoStart):
+                with suppress(AssertionError):  # a later mistake must not hide this one
+                    stuck += _task_errors(await hang_report.take_snapshots(cluster))
+            await query_final_state(cluster, subject)
+        shows_log = isinstance(error, ServerStopped)  # this error has the log of its server
+        return _Evidence({} if shows_log else logs, stuck, has_hung)
 
-    def _blames_limit(self, error: Exception) -> bool:
-        """Whether a limit of the machine is to blame, or may be. If so, write that into the failure."""
-        failure = self._failure
+    # --- is the machine to blame? ------------------------------------------------------------------------------------
+
+    def _with_blame(self, outcome: Outcome, error: Exception) -> Outcome:
+        """Take the verdict from a failed run if a limit of the machine or its load may have caused the error."""
         if self._load_monitor.has_run_out_of_memory:
-            self.advice = machine_limits.memory_advice()
+            outcome = outcome.with_process(advice=machine_limits.memory_advice())
         elif isinstance(error, NotConfined):
-            self.advice = "`lab doctor` checks the sandbox."
+            outcome = outcome.with_process(advice="`lab doctor` checks the sandbox.")
         if message := self._limit_to_blame(error):
-            if failure.cause == "crash":  # a traceback through the harness would help nobody
-                failure.message = f"{type(error).__name__}: {error}"
-            failure.blame_limit(message)
-            return True
+            if outcome.finding.cause == "crash":  # a traceback through the harness would help nobody
+                outcome = replace(outcome, message=f"{type(error).__name__}: {error}")
+            return blamed_on_limit(outcome, message)
+        if limit := self._shared_limit(error):
+            advice = f"Unless the servers leak threads, {limit.message()}"
+            return replace(outcome, status="inconclusive").with_process(advice=advice)
+        if outcome.status == "failed":
+            return self._unless_busy(outcome, error)
+        if outcome.status == "error" and self._load_monitor.overload_reason() and not isinstance(error, MemoryError):
+            return replace(outcome, status="inconclusive")
+        return outcome
+
+    def _shared_limit(self, error: Exception) -> Limit | None:
+        """Return the limit that this test may have reached together with others."""
         if not self._shares_machine or self._ignores_limits(error):
-            return False
+            return None
         limit = machine_limits.reached_together(self._errors_of_harness(error))
         if limit is None and machine_limits.has_few_processes_left(self._cluster.language):
             # A solution that leaks threads looks the same. A run without other tests will show the difference.
-            limit = machine_limits.reached_together(self._output(error))
-        if limit:
-            self.advice = f"Unless the servers leak threads, {limit.message()}"
-        return limit is not None
+            return machine_limits.reached_together(self._output(error))
+        return limit
 
     def _errors_of_harness(self, error: Exception) -> list[str]:
         """Return the texts of the harness's own errors. An assertion is left out, because it may quote a server."""
@@ -207,9 +203,9 @@ class ProcessRun:
         """Return the texts of all errors, and the logs, which are read only when they are needed."""
         return chain([machine_limits.text_of(error)], self._own_errors, map(self._cluster.log, self._cluster.names))
 
-    def _failed(self, error: Exception) -> Status:
-        """Add the last details to the failure. Return "failed", or "inconclusive" if a busy machine may be to blame."""
-        cluster, failure = self._cluster, self._failure
+    def _unless_busy(self, failed: Outcome, error: Exception) -> Outcome:
+        """Make a failed run inconclusive if a busy machine may be to blame."""
+        cluster, message, finding = self._cluster, failed.message, failed.finding
         complaint = "" if _always_counts(error) else self._load_monitor.overload_reason()
         # A busy machine is no excuse if the history is not linearizable, so check that now. A lab's own check of the
         # history (`rules.check`) cannot be used for this: it may depend on times, or expect that the test has finished.
@@ -217,20 +213,37 @@ class ProcessRun:
             verdict = linearizability.check(cluster.history)
             if verdict.ok is False:
                 complaint = ""  # no delay explains a wrong answer
-                failure.message += f"\n{verdict.explanation}"
-                failure.finding = describe(NotLinearizable(verdict), cluster)
-        if complaint and failure.cause == "not loaded":  # the import may only have been slow
-            failure.cause = ""
+                message += f"\n{verdict.explanation}"
+                finding = replace(describe(NotLinearizable(verdict), cluster), frames=finding.frames)
         if blame := self._load_monitor.self_inflicted_reason():
-            failure.message += f"\n{blame}"
-        if complaint:
-            failure.message = f"the machine was too busy for a verdict: {complaint}.\nThis happened: {failure.message}"
-        return "inconclusive" if complaint else "failed"
+            message += f"\n{blame}"
+        if not complaint:
+            return replace(failed, message=message, finding=finding)
+        if finding.cause == "not loaded":  # the import may only have been slow
+            finding = replace(finding, cause="")
+        message = f"the machine was too busy for a verdict: {complaint}.\nThis happened: {message}"
+        return replace(failed, status="inconclusive", message=message, finding=finding)
 
-    def _crashed(self, error: Exception) -> Status:
-        """Return the status of a crash: "inconclusive" if a busy machine may have caused it."""
-        is_excused = self._load_monitor.overload_reason() and not isinstance(error, MemoryError)
-        return "inconclusive" if is_excused else "error"
+
+def _with_time_limit(item: GradedItem) -> GradedTest:
+    """Return a test that fails at its time limit. If a server has stopped by itself, that is reported as the cause."""
+
+    @wraps(item.function)
+    async def limited(cluster: Cluster) -> None:
+        limit = item.grade.within * cluster.patience
+        try:
+            async with asyncio.timeout(limit) as timeout:
+                await item.function(cluster)
+        except TimeoutError as error:
+            if not timeout.expired():
+                raise
+            cluster.check()
+            raise NotInTime(f"the test had not finished after {limit:g} s, its time limit") from error
+        except (AssertionError, CallFailed, CallRefused):
+            cluster.check()
+            raise
+
+    return limited
 
 
 def _always_counts(error: Exception) -> bool:

@@ -16,7 +16,7 @@ from labs.support.exit_status import BadUsage
 PLUGIN_OPTIONS: Final = {
     name: option
     for name, option in OPTIONS.items()
-    if name not in ("keyword", "first", "workers", "json", "junit", "table")
+    if name not in ("keyword", "first", "workers", "json", "junit", "table", "is_grading", "run_name", "since")
 }
 """The options of `lab test` that this plugin adds to pytest. The other options already exist in pytest, or are not
 needed there."""
@@ -35,7 +35,9 @@ def add_options(parser: pytest.Parser) -> None:
         group.addoption(f"--{name.replace('_', '-')}", dest=f"lab_{name}", help=option.help, **settings)
     group.addoption("--course", dest="lab_course", metavar="PATH", help="A course.toml, or the folder of your own lab.")
     group.addoption("--edition", dest="lab_edition", metavar="NAME", help="The rules and tests of this edition.")
-    group.addoption("--prompt-on", metavar="DEVICE", help="The terminal for breakpoint() in a simulated server.")
+    group.addoption(
+        "--prompt-on", default="", metavar="DEVICE", help="The terminal for breakpoint() in a simulated server."
+    )
     group.addoption(
         "--sim-workers",
         type=int,

@@ -9,7 +9,6 @@ import msgspec
 
 from labs.scoring.pass_rate import Decision, Policy, RunCounts, interval, judge
 from labs.support import jsonlines
-from labs.support.text import MAX_TEXT_LENGTH, printable, truncate_middle
 from labs.traces.findings import Cause as Cause
 from labs.traces.findings import Finding
 
@@ -22,9 +21,7 @@ Points = int | float
 RESULT_FILE: Final = "result.json"
 """The file in a run's folder with the `RunResult`. `--json` writes the same content."""
 ATTEMPTS_FILE: Final = "attempts.jsonl"
-"""The file in a run's folder with one `Attempt` per line. The line is added as soon as a pytest item finishes."""
-REMARK_FILE: Final = "remark.txt"
-"""The file in a test's folder with `Attempt.remark`, if there is one."""
+"""The file in a run's folder with one `Attempt` per line. The line is added as soon as a test finishes."""
 FORMAT_VERSION: Final = 1
 """The version of the format of `RunResult`. Increase it when a field changes its meaning or is removed."""
 STATUSES_WORST_FIRST: Final[tuple[Status, ...]] = ("error", "failed", "inconclusive", "skipped", "passed")
@@ -32,15 +29,10 @@ _WORST_REPEAT_FIRST: Final[tuple[RepeatStatus, ...]] = ("failed", "inconclusive"
 
 SEED_SEARCH_HINT: Final = "Real processes do not repeat exactly. To look for a seed that fails every time:"
 HINT_PREFIX: Final = "Hint:"
-MAX_TOTAL_LOG_LENGTH: Final = 30_000
-"""A failure keeps at most this many characters of all servers' logs together.
-
-There is a limit because the grader has the failures of a whole class in memory.
-"""
 
 
-class Failure(msgspec.Struct):
-    """A failed run of a test, described for the user."""
+class Failure(msgspec.Struct, frozen=True):
+    """A failed run of a test, described for the user. `labs.runner.failures` makes it from the run's `Outcome`."""
 
     message: str
     """What was expected and what happened instead."""
@@ -84,31 +76,6 @@ class Failure(msgspec.Struct):
     rules: list[str] = []
     """The rules that the failed check is about, the most specific first, each as a line such as "Rule B3: …"."""
 
-    def tidy(self) -> None:
-        """Shorten long texts, and make control characters visible, because servers may have written them."""
-
-        def tidied(text: str, max_length: int = MAX_TEXT_LENGTH) -> str:
-            escaped = printable(truncate_middle(text, max_length))
-            # Shorten again, because escaping makes a text up to six times as long.
-            return truncate_middle(escaped, max_length)
-
-        self.message = tidied(self.message)
-        self.hang_report = tidied(self.hang_report)
-        self.logs = {
-            name: tidied(log, min(MAX_TEXT_LENGTH, MAX_TOTAL_LOG_LENGTH // len(self.logs)))
-            for name, log in self.logs.items()
-        }
-
-    def blame_limit(self, limit: str) -> None:
-        """Say that a limit of the machine has caused this failure, and drop all advice about the solution."""
-        headline = self.message.strip().partition("\n")[0]
-        self.message = f"{limit}\nThis happened: {headline}" if headline and headline != limit else limit
-        self.logs = {}
-        self.cause = "machine limit"
-        self.finding = Finding(cause=self.cause)
-        self.where = self.catches = self.hang_report = self.debug = self.search = ""
-        self.rules = []
-
     def text(self) -> str:
         """Return the whole failure as plain text."""
         logs = [f"--- {name}\n{tail}" for name, tail in self.logs.items()]
@@ -118,17 +85,12 @@ class Failure(msgspec.Struct):
         parts += [self.rerun_note, f"files:  {self.folder}", f"replay: {self.replay}", search]
         return "\n".join(part for part in parts if part)
 
-    @property
-    def signature(self) -> tuple[str, str]:
-        """A value that is equal for runs that fail in the same way."""
-        return self.finding.signature if self.finding.error else ("", self.message)
-
 
 class Attempt(msgspec.Struct):
-    """The result of one pytest item. In real processes, it has one run. In the simulation, it has one for each seed."""
+    """The result of a test in one world, with a run for each of its seeds. With `--repeat`, a test has several."""
 
     test: str
-    """The pytest node id, without the number of the repeat."""
+    """The id of the test. In a run of both worlds, it ends with the world, as in `[sim]`."""
     title: str
     part: str
     suite: str

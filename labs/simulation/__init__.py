@@ -7,7 +7,6 @@
   takes turns with the event loop.
 * `job`: A test with its seeds and settings.
 * `one_run`: Runs a job with one seed.
-* `choices`: The random choices of a run, as a list that can be saved and replayed.
 * `worker_pool`, `worker`: Run many seeds in child processes. `worker_pool` is the harness's part, and `worker` the
   child's.
 * `breakpoints`, `line_coverage`: Pdb and coverage.py for simulated servers.

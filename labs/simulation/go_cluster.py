@@ -5,9 +5,9 @@ from typing import Any, Final
 
 from common.snapshot import Snapshot, Task
 from labs.cluster import ServerStopped
+from labs.cluster.outcome import BusySince
 from labs.go.simulated_program import GoProgram
 from labs.simulation.go_process import GoProcess
-from labs.simulation.job import BusySince
 from labs.simulation.network import SimProcess
 from labs.simulation.sim_cluster import SimCluster
 from labs.traces.message_shapes import loaded_shapes

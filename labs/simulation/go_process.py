@@ -19,11 +19,11 @@ import msgspec
 from common.snapshot import Task
 from common.wire import LOST, Request, ResponseFrame, request_frame, response_frame
 from labs.cluster import log_warnings
+from labs.cluster.choices import LOCK_PREFIX
 from labs.go import go_build, goroutine_stacks
 from labs.go.simulated_program import START_TIME_NS, GoProgram, environment
 from labs.simulation import determinism_guard
 from labs.simulation.busy_loops import GO_LOOP_HINT, runaway
-from labs.simulation.choices import LOCK_PREFIX
 from labs.simulation.errors import NotSimulated, SimulationError
 from labs.simulation.event_loop import SimHandle
 from labs.simulation.go_child import ChildExited, ChildHung, FrameKind, GoChild, encode_frame

@@ -1,22 +1,18 @@
 """What a simulation has to run."""
 
-from typing import Final, NamedTuple
+from typing import Final
 
 import msgspec
 
+from labs.cluster.choices import Choice
+from labs.cluster.outcome import BusySince
 from labs.go.simulated_program import GoProgram
-from labs.simulation.choices import Choice
 from labs.traces.events import Header
 
 VIRTUAL_TIMEOUT: Final = 1000.0
 """The default limit for the virtual time of a run, in seconds."""
-
-
-class BusySince(NamedTuple):
-    """The moment from which a server in Go was never idle again."""
-
-    time: float
-    server: str
+MIN_SEEDS_FOR_REPEAT_CHECK: Final = 10
+"""If a test runs with at least this many seeds, the first seed runs twice, to check that both runs are the same."""
 
 
 class SimJob(msgspec.Struct):

@@ -37,10 +37,10 @@ from common.wire import (
     response_frame,
 )
 from labs.cluster import Link, MessageCounts
+from labs.cluster.choices import Choices, Leg
 from labs.cluster.faults import NONE, OBSERVE_ONLY, Faults, MessageFate, Slowdown, as_json
 from labs.cluster.traps import Interceptor, Message, is_caught
 from labs.course.tracebacks import user_traceback
-from labs.simulation.choices import Choices, Leg
 from labs.simulation.digest import Digest
 from labs.simulation.errors import SimulationError
 from labs.simulation.event_loop import OWNER, SimFuture, SimHandle, SimLoop, wake

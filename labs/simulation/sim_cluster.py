@@ -6,7 +6,8 @@ import importlib
 import inspect
 import sys
 from collections import defaultdict
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import AsyncIterator, Callable, Coroutine, Mapping
+from contextlib import asynccontextmanager
 from contextvars import Context, copy_context
 from functools import lru_cache
 from pathlib import Path
@@ -19,15 +20,15 @@ from common.links import check_name
 from common.snapshot import Snapshot, Task, UnansweredCall, places_of
 from common.wire import Request
 from labs.cluster import Cluster, ServerStopped
+from labs.cluster.choices import Choices
 from labs.cluster.disks import MemoryDisk
 from labs.cluster.failure_subjects import attach
 from labs.cluster.faults import Slowdown
+from labs.cluster.outcome import BusySince
 from labs.course.exception_hints import with_error_summary
-from labs.simulation import lock_holders
-from labs.simulation.choices import Choices
+from labs.simulation import determinism_guard, lock_holders
 from labs.simulation.digest import Digest
 from labs.simulation.event_loop import SimHandle, SimLoop, all_tasks, wake
-from labs.simulation.job import BusySince
 from labs.simulation.network import LogMark, Network, SimCall, SimHost, SimProcess
 from labs.traces.events import Kind, Subject
 from labs.traces.message_shapes import shapes_of_solution
@@ -82,6 +83,8 @@ class SimCluster(Cluster):
         """A message about the first server that exited unexpectedly, or None."""
         self._crashed_server = ""
         """The name of that server."""
+        self.is_judged = False
+        """Whether the test has got as far as the judging of its history."""
 
     def _load_roles(self) -> None:
         roles = importlib.import_module(f"{self.package}.roles")
@@ -102,6 +105,12 @@ class SimCluster(Cluster):
     def stop_recording(self) -> None:
         super().stop_recording()
         self.network.recorder = None
+
+    @asynccontextmanager
+    async def judging(self) -> AsyncIterator[None]:
+        self.is_judged = True
+        with determinism_guard.suspended():  # it would take a long search for an endless loop
+            yield
 
     def afterwards(self, coroutine: Coroutine[Any, Any, R]) -> R:
         """Run a coroutine after the end of the run, to ask the servers for their state. The test does not continue.

@@ -16,19 +16,18 @@ from typing import IO, Final, NamedTuple
 import msgspec
 
 from common.mistakes import BLOCKED
+from labs.cluster.outcome import Outcome
 from labs.course.tracebacks import filter_traceback
 from labs.simulation.job import SimJob
-from labs.simulation.one_run import Outcome
 from labs.support import awake_clock
 from labs.support.clean_environment import for_servers
 from labs.support.paths import python_path
+from labs.support.text import harmless
 
 MAX_CONSECUTIVE_CRASHES: Final = 3
 """If this many seeds in a row end the worker process, the other seeds are skipped: they would probably end it, too."""
 WALL_CLOCK_TIMEOUT: Final = 120.0
 """The limit for the real time of one seed, in seconds of `awake_clock`."""
-MIN_SEEDS_FOR_REPEAT_CHECK: Final = 10
-"""If a test runs with at least this many seeds, the first seed runs twice, to check that both runs are the same."""
 MAX_BATCH_SEEDS: Final = 16
 """Several processes divide the seeds of a job into shares. A share has at most this many seeds."""
 MIN_BATCHES_PER_PROCESS: Final = 4
@@ -299,8 +298,7 @@ class _WorkerProcess(ChildProcess):
             self.todo.clear()
         self.since = awake_clock.now()
         # The worker's own clock goes on after Ctrl-Z. That would use up the time for this test's further seeds.
-        outcome.real_seconds = min(outcome.real_seconds, self.since - self._job_began)
-        return outcome
+        return msgspec.structs.replace(outcome, real_seconds=min(outcome.real_seconds, self.since - self._job_began))
 
     def give_up(self, limit: float | None) -> Outcome:
         """Stop the process, and return an error as the outcome of its current seed.
@@ -310,7 +308,7 @@ class _WorkerProcess(ChildProcess):
         if limit is not None:
             message = f"this seed took more than {limit:g} s of real time, and the simulation was stopped"
         else:
-            message = self.describe_exit()
+            message = harmless(self.describe_exit())
         seed = self.todo[0]
         self.stop()
         return Outcome(seed, "error", message)

@@ -24,9 +24,12 @@ class Run(NamedTuple):
     """Whether the folder may be deleted when there are enough newer folders. False if the user chose the folder."""
 
     @classmethod
-    def begin(cls, out: str | None) -> "Run":
-        """Return a new run. Its folder is created by the first test that needs it."""
-        name = f"{datetime.now().astimezone():%Y%m%d-%H%M%S}-{secrets.token_hex(2)}"
+    def begin(cls, out: str | Path | None, name: str | None = None) -> "Run":
+        """Return a new run in the folder `out`, or else in `runs`, by default with a new name.
+
+        The folder is created by the first test that needs it.
+        """
+        name = name or f"{datetime.now().astimezone():%Y%m%d-%H%M%S}-{secrets.token_hex(2)}"
         # The id must be unique, because a run kills all processes with its id when it ends. It gets more random digits
         # than the name, since `lab grade` starts many runs in the same second.
         id_ = f"{name}{secrets.token_hex(6)}"

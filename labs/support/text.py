@@ -40,6 +40,12 @@ def truncate_middle(text: str, most: int = MAX_TEXT_LENGTH) -> str:
     return text[:half] + gap + text[-half:]
 
 
+def harmless(text: str, most: int = MAX_TEXT_LENGTH) -> str:
+    """Shorten and escape a text that a server may have written."""
+    escaped = printable(truncate_middle(text, most))
+    return truncate_middle(escaped, most)  # again, because escaping makes a text up to six times as long
+
+
 def printable_line(text: str) -> str:
     """Escape all unprintable characters, including line endings, so that untrusted text cannot control a terminal."""
     if text.isprintable():

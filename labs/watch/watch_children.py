@@ -18,7 +18,6 @@ from rich.text import Text
 from labs.catalogue.graded_item import GradedItem
 from labs.processes import process_control
 from labs.processes.shutdown_signals import defer_interrupt
-from labs.runner.last_screen import DETAILS_FILE
 from labs.runner.open_failures import Record, failing_tests
 from labs.runner.options import TestOptions
 from labs.scoring.results import (
@@ -30,8 +29,9 @@ from labs.scoring.results import (
     failures_in_order,
     read_attempts,
 )
-from labs.support.paths import python_path, runs_folder
-from labs.support.run_pruning import LATEST_LINK
+from labs.screen.last_screen import DETAILS_FILE
+from labs.support.paths import python_path
+from labs.support.run_folders import Run
 from labs.watch.watch_plan import WatchRun
 
 STOP_TIMEOUT: Final = 20.0
@@ -64,21 +64,21 @@ class WatchedFailure(NamedTuple):
 
 
 class TestProcess:
-    """One `lab test`. Its files are in the folder `scratch`, which the next one uses again."""
+    """One `lab test`. A hidden run has its files in the folder `scratch`, which the next one uses again."""
 
     def __init__(self, options: TestOptions, run: WatchRun, scratch: Path) -> None:
         self.is_shown = run.is_shown
         self._tests = {test.id: test for test in run.tests}
-        self._result_file = scratch / RESULT_FILE
-        self._result_file.unlink(missing_ok=True)
         self._options = options
-        self._hidden_folder = scratch / "run"
         self._record = Record(options, () if run.is_shown else run.tests)
-        targets = tuple(test.target for test in run.tests)
-        options = replace(options, targets=targets, keyword=None, json=self._result_file)
-        if not run.is_shown:
-            shutil.rmtree(self._hidden_folder, ignore_errors=True)
-            options = replace(options, out=self._hidden_folder, first=True, watched=True)
+        options = replace(options, targets=tuple(test.target for test in run.tests), keyword=None)
+        if run.is_shown:
+            self._folder = Run.begin(None).folder
+            options = replace(options, run_name=self._folder.name)
+        else:
+            self._folder = scratch / "run"
+            shutil.rmtree(self._folder, ignore_errors=True)
+            options = replace(options, out=self._folder, first=True, watched=True)
         output = None if run.is_shown else subprocess.DEVNULL
         with defer_interrupt():
             self._process = subprocess.Popen(
@@ -107,7 +107,7 @@ class TestProcess:
     def failed_tests(self) -> set[str] | None:
         """Return the ids of the tests that have failed or still have an open failure, or None if no test could run."""
         try:
-            tests = msgspec.json.decode(self._result_file.read_bytes(), type=RunResult).tests
+            tests = msgspec.json.decode((self._folder / RESULT_FILE).read_bytes(), type=RunResult).tests
         except (OSError, msgspec.MsgspecError):
             return None
         if all(test.cause in ("not loaded", "not built") for test in tests):
@@ -117,25 +117,16 @@ class TestProcess:
 
     def record_hidden_passes(self) -> None:
         """Record the tests that a hidden run has passed. Its failure is recorded by the run that shows it."""
-        by_test_and_world = by_test(read_attempts(self._hidden_folder / ATTEMPTS_FILE))
+        by_test_and_world = by_test(read_attempts(self._folder / ATTEMPTS_FILE))
         passed = [attempts for attempts in by_test_and_world if all(each.status == "passed" for each in attempts)]
         self._record.add_results((self._tests[attempts[0].item_id], attempts) for attempts in passed)
 
     def failure(self) -> WatchedFailure | None:
-        """Return the failure that the run has shown, if any.
-
-        The run's folder is the one with the same results. `runs/latest` may belong to a `lab test` in another terminal.
-        """
-        for file in sorted(runs_folder().glob(f"*/{RESULT_FILE}"), reverse=True):
-            with suppress(OSError, ValueError, msgspec.MsgspecError):
-                if file.parent.name != LATEST_LINK and file.read_bytes() == self._result_file.read_bytes():
-                    return self._failure_in(file.parent)
-        return None
-
-    def _failure_in(self, folder: Path) -> WatchedFailure | None:
-        for attempt in failures_in_order(read_attempts(folder / ATTEMPTS_FILE)):
-            if attempt.failure and attempt.item_id in self._tests:
-                return WatchedFailure(folder, self._tests[attempt.item_id], attempt)
+        """Return the failure that the run has shown, if any."""
+        with suppress(OSError, ValueError, msgspec.MsgspecError):
+            for attempt in failures_in_order(read_attempts(self._folder / ATTEMPTS_FILE)):
+                if attempt.failure and attempt.item_id in self._tests:
+                    return WatchedFailure(self._folder, self._tests[attempt.item_id], attempt)
         return None
 
 

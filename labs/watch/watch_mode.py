@@ -23,7 +23,7 @@ from labs.catalogue.graded_item import GradedItem
 from labs.catalogue.order import in_learning_order
 from labs.catalogue.selection import select
 from labs.course.file_imports import load_tests
-from labs.runner.open_failures import failing_tests
+from labs.runner.open_failures import Record, failing_tests
 from labs.runner.options import TestOptions
 from labs.runner.selected_tests import selected
 from labs.support.exit_status import EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, signal_handler
@@ -87,6 +87,8 @@ class Watcher:
         self._tests = tests
         self._terminal = terminal
         self._scratch = scratch
+        self._record_before = scratch / "record.json"
+        """The results before the latest change. All runs of its plan say what has changed since then."""
         self._watched = WatchedFiles(options, tests)
         self._unparsed = set(self._watched.files)
         """The files that may have a syntax error."""
@@ -174,6 +176,7 @@ class Watcher:
             self._terminal.say(str(error), "red")
             self._wait("No test could run.")
             return
+        Record(self._options).save_copy(self._record_before)
         self._plan = plan(self._tests, failing_tests(self._run_options))
         self._start(next(self._plan))
 
@@ -201,7 +204,9 @@ class Watcher:
                 self._terminal.pin_keys(self._row_of_keys(is_run_shown=True))
         elif has_keys:
             self._show_footer("Checking the earlier tests.")
-        self._run = TestProcess(replace(self._run_options, watched=has_keys), run, self._scratch)
+        self._run = TestProcess(
+            replace(self._run_options, watched=has_keys, since=self._record_before), run, self._scratch
+        )
 
     def _continue(self) -> None:
         """Start the next run of the plan, because the current one is over."""

@@ -13,7 +13,7 @@ from labs.grade.intake import find_submissions
 from labs.grade.running.copy_submissions import import_submission
 from labs.grade.running.submission_store import inactive_folder
 from labs.presubmit import checks
-from labs.runner import run_suites
+from labs.screen import run_command
 from labs.support.exit_status import BadUsage
 
 MINE = Path("mine")
@@ -134,7 +134,7 @@ def test_bad_input_is_explained(line, message):
 
 
 def test_the_folder_of_a_lab_stands_for_its_submission_and_its_tests(monkeypatch):
-    monkeypatch.setattr(run_suites, "run", lambda options, *_: (str(options.submission), *options.targets))
+    monkeypatch.setattr(run_command, "run", lambda options, *_: (str(options.submission), *options.targets))
     assert lab("test --submission mine/lab2_kvpaxos/") == ("mine", "lab2_kvpaxos")
     monkeypatch.chdir(LAB1)
     assert lab("test viewservice --submission .") == ("..", "viewservice")

@@ -21,7 +21,7 @@ def _archive(tmp_path, monkeypatch):
 
 
 def test_the_command_gets_a_folder_that_stays(monkeypatch, capsys):
-    monkeypatch.setattr("labs.runner.run_suites.run", lambda options, _: options.submission)
+    monkeypatch.setattr("labs.screen.run_command.run", lambda options, _: options.submission)
     folder = cli.lab.main(["test", "--submission", "work.zip"], standalone_mode=False)
     assert unpacking.digest(folder) == unpacking.digest(Path("mine"))
     assert f"files {unpacking.fingerprint(folder)}" in capsys.readouterr().out

@@ -227,7 +227,7 @@ def test_lost_data_can_be_left_out_of_a_schedule() -> None:
             await cluster.restart("a")
         logs.append(await cluster.call("a", Log()))
 
-    choices = run(scenario, "disk_lab", 1, record_choices=True).choices
+    choices = run(scenario, "disk_lab", 1, record_choices=True).sim.choices
     run(scenario, "disk_lab", 1, schedule=choices)
     run(scenario, "disk_lab", 1, schedule=[])
     assert logs[0] == logs[1] != logs[2] == "x" * 20

@@ -1,7 +1,7 @@
 """The warnings in the servers' logs that a failure shows."""
 
 from labs.cluster import log_warnings
-from labs.runner.failure_artifacts import log_tails
+from labs.runner.failures import log_tails
 
 
 def unsent(*fields):

@@ -26,7 +26,7 @@ def outcome(*, unhurried, answered_at, within=None, seconds=100):
         await working
 
     result = run(test, "lab2_kvpaxos", 1, 200.0)
-    return result.status, round(result.virtual_seconds)
+    return result.status, round(result.sim.virtual_seconds)
 
 
 @pytest.mark.parametrize(

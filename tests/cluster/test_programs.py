@@ -3,12 +3,12 @@
 import pytest
 
 from labs.catalogue.selection import select_one
+from labs.cluster.outcome import Outcome
 from labs.cluster.programs import Swarm, name_of, parse
 from labs.course import inherited_course
 from labs.debugger.program_shrinking import delete_steps, shrink_program
 from labs.debugger.shrinking_state import Budget
 from labs.simulation.job import SimJob
-from labs.simulation.one_run import Outcome
 from labs.testing import graded
 from labs.traces.findings import Finding
 from tests import simulating
@@ -89,7 +89,7 @@ def test_copies_of_several_requests_arrive_at_the_end_of_their_fault(scope, endi
 def test_a_fault_lasts_while_another_clerk_goes_on(kind, value):
     program = f"start:3/fault:{kind}:clerk:all:all/do:append:0:1:0:5/do:get:0:1:1:1"
     outcome, is_answered = state_after(program, lambda player: player.is_free("ck-1"))
-    append, get, *_ = outcome.operations
+    append, get, *_ = outcome.sim.operations
     assert not is_answered
     assert (get.client, get.result) == ("ck-2", value)
     assert append.return_ > get.return_
@@ -119,7 +119,7 @@ def test_ctrl_c_keeps_the_shortest_program_so_far():
         def run(self, job):
             if job.episode == "start/a":
                 raise KeyboardInterrupt
-            yield Outcome(1, "failed" if "/a" in job.episode else "passed", steps=1)
+            yield Outcome(1, "failed" if "/a" in job.episode else "passed").with_sim(steps=1)
 
     budget = Budget()
     job = shrink_program(Worker(), SimJob("", seeds=[1], episode="start/a/b/c/d"), Finding(), budget, str)

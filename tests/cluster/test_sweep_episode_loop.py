@@ -5,7 +5,9 @@ from collections import Counter
 from hypothesis import given
 from hypothesis import strategies as st
 
-from labs.cluster.sweep_episode_loop import MAX_REPLACEMENTS, EpisodeCounts, EpisodeRun, run_episodes
+from labs.cluster.episodes import EpisodeCounts
+from labs.cluster.outcome import Outcome
+from labs.cluster.sweep_episode_loop import MAX_REPLACEMENTS, count_episodes, run_episodes
 
 
 def ran(order, size, seed=1, tries=2, triggers_at=None, failing=""):
@@ -14,9 +16,10 @@ def ran(order, size, seed=1, tries=2, triggers_at=None, failing=""):
 
     def run(name):
         runs.append(name)
-        return EpisodeRun(name not in failing, runs.count(name) >= (triggers_at or {}).get(name, 1))
+        triggered = runs.count(name) >= (triggers_at or {}).get(name, 1)
+        return Outcome(seed, "failed" if name in failing else "passed", episode=name, triggered=triggered)
 
-    return run_episodes(order, size, run, tries, seed), "".join(runs)
+    return count_episodes(run_episodes(order, size, run, tries, seed), len(order)), "".join(runs)
 
 
 def test_seeds_go_through_the_order_and_begin_again():
@@ -48,7 +51,7 @@ def test_only_triggered_episodes_count_and_the_runs_have_a_limit(needed_tries, s
 
 def test_an_episode_that_arises_with_another_seed_is_no_longer_missed():
     counts = EpisodeCounts(4, {"a"}, {"b", "c"})
-    counts.add(EpisodeCounts(4, {"b"}, {"a"}))
+    counts += EpisodeCounts(4, {"b"}, {"a"})
     assert counts == EpisodeCounts(4, {"a", "b"}, {"c"})
 
 

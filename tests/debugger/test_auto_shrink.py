@@ -64,7 +64,7 @@ def test_a_run_with_a_gap_in_its_trace_does_not_replace_one_without(words, tmp_p
 
 
 def test_a_large_report_waits_for_lab_show(words, tmp_path):
-    run_after("from labs.runner import run_suites; run_suites.MAX_QUICK_REPORT_BYTES = 0", words, tmp_path)
+    run_after("from labs.runner import explanation; explanation.MAX_QUICK_REPORT_BYTES = 0", words, tmp_path)
     report = tmp_path / "runs" / "latest" / "report.html"
     assert not report.exists()
     lab("show", report.parent, "--no-open", folder=tmp_path, status=0)

@@ -2,12 +2,12 @@
 
 import pytest
 
+from labs.cluster.choices import Choice, Choices
+from labs.cluster.outcome import Outcome
 from labs.debugger.fault_descriptions import random_faults
 from labs.debugger.fault_search import MAX_RUN_BUDGET_FRACTION, WORK_BUDGET, FaultSearch
 from labs.scoring.results import Failure
-from labs.simulation.choices import Choice, Choices
 from labs.simulation.job import SimJob
-from labs.simulation.one_run import Outcome
 from labs.traces.events import Event, RandomFault
 from labs.traces.findings import Finding
 
@@ -27,10 +27,10 @@ def searched(finding_of, steps=100, original_steps=100):
             choices = [*DELAYS, *LOSSES] if job.schedule is None else job.schedule
             runs.append(min(steps, job.max_steps))
             if steps > job.max_steps:
-                return [Outcome(1, "error", steps=job.max_steps)]
+                return [Outcome(1, "error").with_sim(steps=job.max_steps)]
             finding = finding_of(choices)
             status = "failed" if finding else "passed"
-            return [Outcome(1, status, finding=finding or Finding(), choices=choices, steps=steps)]
+            return [Outcome(1, status, finding=finding or Finding()).with_sim(choices=choices, steps=steps)]
 
     failure = Failure("", 1, "", "", finding=WRONG, steps=original_steps)
     search = FaultSearch(Worker(), SimJob("", seeds=[1], record_choices=True), failure, lambda text: None)
@@ -40,30 +40,30 @@ def searched(finding_of, steps=100, original_steps=100):
 
 def test_a_run_that_fails_without_any_choices_is_the_simplest():
     search, runs = searched(lambda choices: WRONG)
-    assert (search.best.choices, search.needed, len(runs)) == ([], [], 1)
+    assert (search.best.sim.choices, search.needed, len(runs)) == ([], [], 1)
 
 
 def test_one_fault_is_found_in_a_few_runs():
     search, runs = searched(lambda choices: LOSSES[11] in choices and WRONG)
-    assert search.best.choices == search.needed == [LOSSES[11]]
+    assert search.best.sim.choices == search.needed == [LOSSES[11]]
     assert len(runs) <= 10
 
 
 def test_each_needed_fault_and_delay_is_found():
     needed = [LOSSES[20], LOSSES[3], DELAYS[177]]
     search, _ = searched(lambda choices: all(choice in choices for choice in needed) and WRONG)
-    assert (search.needed, len(search.best.choices)) == (needed, 3)
+    assert (search.needed, len(search.best.sim.choices)) == (needed, 3)
 
 
 def test_another_kind_of_failure_is_neither_a_simpler_run_nor_a_pass():
     search, _ = searched(lambda choices: WRONG if LOSSES[11] in choices else HANG)
-    assert (search.best.choices, search.needed) == ([LOSSES[11]], [])
+    assert (search.best.sim.choices, search.needed) == ([LOSSES[11]], [])
 
 
 def test_a_fault_is_left_out_even_if_another_check_then_notices_the_wrong_answer():
     elsewhere = Finding("AssertionError", "test.py:9", symptom="wrong")
     search, _ = searched(lambda choices: LOSSES[11] in choices and (WRONG if LOSSES[20] in choices else elsewhere))
-    assert (search.best.choices, search.best.finding) == ([LOSSES[11]], elsewhere)
+    assert (search.best.sim.choices, search.best.finding) == ([LOSSES[11]], elsewhere)
 
 
 def test_there_is_no_simplest_run_if_the_failure_does_not_repeat():

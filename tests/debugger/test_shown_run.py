@@ -3,6 +3,7 @@
 import pytest
 
 from labs.catalogue.selection import select_one
+from labs.cluster.outcome import Outcome
 from labs.course import inherited_course
 from labs.debugger import shown_run
 from labs.debugger.auto_shrink import SCHEDULE_FILE
@@ -10,9 +11,8 @@ from labs.debugger.schedule_files import Schedule
 from labs.runner import open_failures
 from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions as Options
-from labs.runner.parametrization import RunVariant, blank_attempt
+from labs.runner.parametrization import Case, blank_attempt
 from labs.scoring.results import Failure
-from labs.simulation.one_run import Outcome
 from labs.support.exit_status import BadUsage
 from labs.traces.findings import Finding
 
@@ -26,7 +26,7 @@ def fail(tmp_path, monkeypatch):
     monkeypatch.setattr(open_failures, "runs_folder", lambda: tmp_path)
 
     def fail(seed, world="sim", finding=None):
-        attempt = blank_attempt(OPTIONS, TEST, RunVariant(world))
+        attempt = blank_attempt(OPTIONS, Case(TEST, world, [seed], tmp_path))
         attempt.status, attempt.failure = (
             "failed",
             Failure("wrong", seed, "", str(tmp_path), finding=finding or Finding()),

@@ -14,14 +14,14 @@ import pytest
 from syrupy.assertion import SnapshotAssertion
 
 from labs.catalogue.selection import select_one
+from labs.cluster.choices import INFINITE_DELAY, Choice
+from labs.cluster.outcome import Outcome
 from labs.course import inherited_course
 from labs.debugger import shrinking
 from labs.debugger.schedule_files import VERSION, Schedule, describe, describe_counts, listing
 from labs.debugger.shrinking import leave_out_choices
 from labs.debugger.shrinking_state import Budget, Shrinker
-from labs.simulation.choices import INFINITE_DELAY, Choice
 from labs.simulation.job import SimJob
-from labs.simulation.one_run import Outcome
 from labs.support.exit_status import EXIT_INTERRUPTED, BadUsage
 from labs.traces.findings import Finding
 from tests.commands import lab, planted, refused
@@ -60,17 +60,17 @@ class Runs:
     def __call__(self, choices: Sequence[Choice]) -> Outcome:
         names = {(choice.of, choice.number) for choice in choices}
         if self.needs(names, choices):
-            return Outcome(1, "failed", finding=FAILED, choices=list(choices))
+            return Outcome(1, "failed", finding=FAILED).with_sim(choices=list(choices))
         if self.otherwise(names, choices):
-            return Outcome(1, "failed", finding=OTHERWISE, choices=list(choices))
-        return Outcome(1, "passed", choices=list(choices))
+            return Outcome(1, "failed", finding=OTHERWISE).with_sim(choices=list(choices))
+        return Outcome(1, "passed").with_sim(choices=list(choices))
 
 
 def shrunk(runs: Runs, max_runs: int = 1000, made: list[Choice] = MADE) -> tuple[list[tuple[str, int]], Shrinker]:
     """Shrink a failing run with these choices. Return the remaining choices, and the shrinker."""
     job = SimJob("", seeds=[1], record_choices=True)
     shrinker = Shrinker(runs, job, FAILED.is_same, Budget(max_runs))
-    shrinker.best = Outcome(1, "failed", finding=FAILED, choices=made)
+    shrinker.best = Outcome(1, "failed", finding=FAILED).with_sim(choices=made)
     with shrinker.budget.one_pass():
         leave_out_choices(shrinker)
     return [(choice.of, choice.number) for choice in shrinker.choices], shrinker
@@ -101,7 +101,7 @@ def test_choices_that_a_simpler_run_does_not_make_are_left_out() -> None:
         def __call__(self, choices: Sequence[Choice]) -> Outcome:
             outcome = super().__call__(choices)
             if not any(choice.of == "storm" for choice in choices):
-                outcome.choices = [choice for choice in choices if not choice.of.startswith("fate")]
+                return outcome.with_sim(choices=[choice for choice in choices if not choice.of.startswith("fate")])
             return outcome
 
     left, shrinker = shrunk(StormFirst(lambda names, _: ("ck-1", 5) in names))
@@ -112,7 +112,7 @@ def test_choices_that_a_simpler_run_does_not_make_are_left_out() -> None:
 def test_a_fault_is_made_simpler() -> None:
     both = some("fate of a > b", 0, [[0.03, 0.0], True, 0.02], [[0.0], False, 0.0])
     _, shrinker = shrunk(Runs(lambda _, choices: any(choice.value[1] for choice in choices)), made=[both])
-    assert [choice.value for choice in shrinker.best.choices] == [[[0.0], True, 0.0]]
+    assert [choice.value for choice in shrinker.best.sim.choices] == [[[0.0], True, 0.0]]
 
 
 def test_it_ends_after_the_maximum_number_of_runs() -> None:

@@ -7,11 +7,11 @@ import msgspec
 import pytest
 from syrupy.assertion import SnapshotAssertion
 
+from labs.cluster.choices import Choice
+from labs.cluster.outcome import Outcome
 from labs.debugger.divergence import first_divergences, nearest_passing_run, owner
 from labs.debugger.timeline import Timeline, is_fault, is_operation, message_to
 from labs.debugger.worker_protocol import RecordedRun
-from labs.simulation.choices import Choice
-from labs.simulation.one_run import Outcome
 from labs.traces.events import HARNESS, Event, Kind
 
 
@@ -106,14 +106,14 @@ def test_the_nearest_run_that_passes_lacks_one_choice(needed: int) -> None:
     def play(kept: Sequence[Choice], outcome_only: bool) -> RecordedRun:
         failed = choices[needed] in kept
         return RecordedRun(
-            Outcome(1, "failed" if failed else "passed", choices=list(kept)), [] if outcome_only else RUN
+            Outcome(1, "failed" if failed else "passed").with_sim(choices=list(kept)), [] if outcome_only else RUN
         )
 
     found = nearest_passing_run(choices, play)
     assert found is not None
     assert found.choice == choices[needed]
     assert found.alone
-    assert len(found.timeline.outcome.choices) == 99
+    assert len(found.timeline.outcome.sim.choices) == 99
     assert len(found.timeline) == 8
     assert found.runs < 12
 
@@ -122,12 +122,12 @@ def test_sometimes_all_later_choices_must_be_left_out_as_well() -> None:
     choices = [Choice("storm", number, 1.0, ["cut", "a", "b"], []) for number in range(9)]
 
     def play(kept: Sequence[Choice], outcome_only: bool) -> RecordedRun:
-        return RecordedRun(Outcome(1, "failed" if len(kept) > 4 else "passed", choices=list(kept)))
+        return RecordedRun(Outcome(1, "failed" if len(kept) > 4 else "passed").with_sim(choices=list(kept)))
 
     found = nearest_passing_run(choices, play)
     assert found is not None
     assert (found.choice.number, found.alone) == (4, False)
-    assert found.timeline.outcome.choices == choices[:4]
+    assert found.timeline.outcome.sim.choices == choices[:4]
 
 
 def test_a_run_that_fails_without_any_choice_has_no_nearest_run() -> None:

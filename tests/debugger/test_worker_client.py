@@ -7,10 +7,10 @@ from typing import Final
 
 import pytest
 
+from labs.cluster.choices import INFINITE_DELAY, Choice
 from labs.debugger.session import CommandRefused, DebugSession
 from labs.debugger.worker_client import DebugWorkerClient
 from labs.debugger.worker_protocol import RunSnapshot
-from labs.simulation.choices import INFINITE_DELAY, Choice
 from labs.simulation.job import SimJob
 from labs.simulation.worker_pool import SimWorker
 
@@ -42,7 +42,7 @@ def test_recording_a_run_does_not_change_it(backend: DebugWorkerClient) -> None:
     recording = backend.record([])
     with SimWorker() as worker:
         (outcome,) = worker.run(job(record_choices=True))
-    assert recording.outcome.digest == outcome.digest
+    assert recording.outcome.sim.digest == outcome.sim.digest
     assert recording.outcome.status == "passed"
     kinds = {event.kind for event in recording.events}
     assert {"start", "serve", "request", "arrive", "reply", "return", "log", "cut"} <= kinds
@@ -93,10 +93,10 @@ def test_this_process_does_not_import_the_servers(backend: DebugWorkerClient) ->
 def test_a_run_with_a_chosen_delay_can_be_replayed(backend: DebugWorkerClient) -> None:
     late = backend.record([Choice("delay of a > b", 0, 0.0, 0.3, 0.0002)]).outcome
     assert late.status == "passed"
-    assert late.digest != backend.record([]).outcome.digest
+    assert late.sim.digest != backend.record([]).outcome.sim.digest
     with SimWorker() as worker:
-        (again,) = worker.run(job(schedule=late.choices))
-    assert again.digest == late.digest
+        (again,) = worker.run(job(schedule=late.sim.choices))
+    assert again.sim.digest == late.sim.digest
 
 
 def test_the_user_can_choose_which_message_arrives_first(backend: DebugWorkerClient) -> None:

@@ -15,11 +15,11 @@ from common.protocol import GetView, Ping
 from labs import building, doctor
 from labs.building import BuildFailed, NotBuilt
 from labs.building.go_simulation_build import build_for_simulation, toolchain
+from labs.cluster.choices import LOCK_PREFIX
 from labs.course import read_course
 from labs.course.submission import commands
 from labs.go import installation, stdlib_overlay
 from labs.simulation import go_child
-from labs.simulation.choices import LOCK_PREFIX
 from tests import simulating
 from tests.go.restless import races
 
@@ -135,9 +135,9 @@ async def restless(cluster):
 def test_a_seed_repeats_with_contention_and_garbage_whether_or_not_it_is_recorded(run, tmp_path):
     first = run(restless, record_choices=True)
     assert first.status == "passed", first.message
-    others = [run(restless), run(restless, folder=tmp_path), run(restless, schedule=first.choices)]
-    assert {each.digest for each in others} == {first.digest}
-    assert run(restless, 2).digest != first.digest
+    others = [run(restless), run(restless, folder=tmp_path), run(restless, schedule=first.sim.choices)]
+    assert {each.sim.digest for each in others} == {first.sim.digest}
+    assert run(restless, 2).sim.digest != first.sim.digest
 
 
 def test_a_look_at_the_goroutines_changes_nothing(run):
@@ -152,7 +152,7 @@ def test_a_look_at_the_goroutines_changes_nothing(run):
 
         outcome = run(scenario)
         assert outcome.status == "passed", outcome.message
-        return outcome.digest
+        return outcome.sim.digest
 
     assert digest(looks=True) == digest(looks=False)
 
@@ -164,12 +164,12 @@ def test_a_race_around_an_unlock_is_found_and_is_a_recorded_choice(run, build):
 
     outcomes = (run(races.test_counter, seed, record_choices=True) for seed in range(1, 21))
     failed = next(each for each in outcomes if each.status == "failed")
-    assert all(choice.of.startswith(f"{LOCK_PREFIX}vs in viewservice.ViewServer.") for choice in failed.choices)
-    assert line_of("count").removesuffix(" in ") in {choice.place for choice in failed.choices}
+    assert all(choice.of.startswith(f"{LOCK_PREFIX}vs in viewservice.ViewServer.") for choice in failed.sim.choices)
+    assert line_of("count").removesuffix(" in ") in {choice.place for choice in failed.sim.choices}
     assert run(races.test_counter, failed.seed, schedule=[]).status == "passed"
     edited = build(add_a_line)
-    for schedule in (None, failed.choices):
-        assert run(races.test_counter, failed.seed, go=edited, schedule=schedule).digest == failed.digest
+    for schedule in (None, failed.sim.choices):
+        assert run(races.test_counter, failed.seed, go=edited, schedule=schedule).sim.digest == failed.sim.digest
 
 
 def test_a_late_lock_in_a_helper_names_its_caller(run):
@@ -178,7 +178,7 @@ def test_a_late_lock_in_a_helper_names_its_caller(run):
         for _ in range(100):
             await cluster.call("vs", Ping("count with a helper", 0))
 
-    (place,) = {choice.place for choice in run(scenario, record_choices=True).choices}
+    (place,) = {choice.place for choice in run(scenario, record_choices=True).sim.choices}
     assert place.endswith(f", called from {line_of('count with a helper').removesuffix(' in ')}")
 
 
@@ -210,7 +210,7 @@ def test_after_a_pause_a_request_races_with_the_timers_that_are_due(run):
 def test_code_that_works_in_real_processes_works_here(run, trick):
     outcome = run(doing(trick))
     assert outcome.status == "passed", outcome.message
-    assert outcome.virtual_seconds < 0.25
+    assert outcome.sim.virtual_seconds < 0.25
 
 
 @pytest.mark.parametrize("trick", ["many in turn", "many at once"])
@@ -288,12 +288,12 @@ def test_the_watchdog_stops_a_server_that_never_rests(run, monkeypatch, trick):
     if "flood" not in trick:  # the kit itself stops that
         monkeypatch.setattr(go_child, "MAX_BUSY_CPU_SECONDS", 0.3)
     outcome = run(scenario, limit=1e6)
-    assert outcome.runaway
+    assert outcome.sim.runaway
     assert re.search(r"vs .* while it handles Ping\n  at src/viewservice/tricks.go:", outcome.message)
     assert outcome.finding.origin in line_of(trick) or trick == "compute"  # a recursion is stopped at any of its lines
     assert (outcome.finding.symptom, outcome.finding.subject.servers) == ("hang", ("vs",))
     assert outcome.finding.frames
-    assert outcome.virtual_seconds < 0.01, "the run ends where the loop begins"
+    assert outcome.sim.virtual_seconds < 0.01, "the run ends where the loop begins"
 
 
 def test_a_loop_has_the_same_report_whether_the_watchdog_or_the_time_limit_comes_first(run, monkeypatch):

@@ -14,7 +14,7 @@ from labs.course import inherited_course
 from labs.grade.running.job import CRASHED_MESSAGE, TERMINATED_MESSAGE, GradingJob, RunningJob, read_results
 from labs.processes import logs
 from labs.processes.leftovers import FORK_SERVER_MODULES
-from labs.scoring.results import ATTEMPTS_FILE, Attempt, Failure, Status
+from labs.scoring.results import ATTEMPTS_FILE, Attempt, Status
 from labs.support import jsonlines
 from tests.grade.classes import right, runs_of, until
 
@@ -260,11 +260,3 @@ def test_a_crash_during_a_hidden_test_counts_too(tmp_path: Path) -> None:
     hidden = msgspec.structs.replace(FIRST, test=f"{tmp_path}/test_secret.py::test_crash")
     came = RunningJob(inherited_course(), job(hidden), right(tmp_path / "alice"), tmp_path / "1").wait()
     assert (came.outcome, came.tests[0].message) == ("graded", CRASHED_MESSAGE)
-
-
-def test_the_texts_of_a_failure_stay_short_if_they_have_to_be_escaped() -> None:
-    text = "\u202a" * 20_000
-    failure = Failure(text, 1, "", "", hang_report=text, logs={f"kv-{number}": text for number in range(30)})
-    failure.tidy()
-    assert "\u202a" not in failure.text()
-    assert len(failure.text()) < 51_000

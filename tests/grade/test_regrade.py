@@ -28,7 +28,7 @@ from labs.grade.output import result_files
 from labs.grade.running.grader import Grader, GradingResources
 from labs.grade.running.job import GradingResult
 from labs.grade.student_lookup import NameResolver
-from labs.runner.in_processes import REQUIRED_PASSES
+from labs.runner.retries import REQUIRED_PASSES
 from labs.sandbox.limits import Limits
 from labs.sandbox.policy import Sandbox
 from labs.scoring.results import Attempt

@@ -23,7 +23,7 @@ def failure_of(test, package, folder):
     assert outcome.status == "failed", outcome.message
     verdict = events.RunVerdict("failed", subject=outcome.finding.subject, symptom=outcome.finding.symptom)
     _, trace = events.read(folder / events.FILE)
-    trace.append(events.Event(outcome.virtual_seconds, "verdict", body=verdict, text=outcome.message))
+    trace.append(events.Event(outcome.sim.virtual_seconds, "verdict", body=verdict, text=outcome.message))
     check_reasons(trace)
     return trace
 

@@ -191,10 +191,10 @@ def test_a_test_is_repeated_only_if_that_can_help(bench, machine, limits, error,
 
 @pytest.mark.parametrize(("used", "status"), [(3000, "inconclusive"), (300, "failed")])
 @pytest.mark.slow
-def test_in_grading_other_submissions_may_take_the_processes_again(bench, machine, tmp_path, used, status):  # noqa: F811
+def test_in_grading_other_submissions_may_take_the_processes_again(bench, machine, used, status):  # noqa: F811
     machine(processes=ProcessLimit("ulimit -u", 4096, used))
     crash = ServerStopped("BlockingIOError: [Errno 11] Resource temporarily unavailable")
-    report = bench.run(Raises(crash).test, builds=tmp_path)
+    report = bench.run(Raises(crash).test, is_grading=True)
     assert report.status == status
     assert (soft_limits.PREFIX in report.failure.message) == (status == "inconclusive")
 

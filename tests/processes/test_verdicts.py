@@ -23,10 +23,11 @@ from labs.machine.load_monitor import LoadMonitor
 from labs.machine.load_throttle import LoadThrottle
 from labs.processes import process_cluster, stack_snapshots
 from labs.processes.launcher import Launcher
-from labs.runner import in_processes, options, process_run
-from labs.runner.attempts import WorldReport
+from labs.runner import in_processes, options, process_run, retries
 from labs.runner.one_test import Runner
+from labs.runner.parametrization import Case
 from labs.sandbox.confined_launcher import ConfinedLauncher
+from labs.scoring.results import Attempt
 from labs.support.run_folders import RunLock
 from labs.traces.events import FILE, Event, Header, read
 from labs.traces.history import History
@@ -53,7 +54,7 @@ class Bench:
         self.busy = busy
         """Whether the machine is busy in each of the next runs. After these, it is idle."""
 
-    def run(self, test: Test, within: float = 60.0, record: bool | None = False, **more: Any) -> WorldReport:
+    def run(self, test: Test, within: float = 60.0, record: bool | None = False, **more: Any) -> Attempt:
         """Run a test. `more` are options of `lab test`."""
         item = GradedItem("test_x", Path(__file__), test, GradingInfo("x", "A", 1, within), TOY, "test_x")  # type: ignore[arg-type]
         run_lock = RunLock(self.folder)
@@ -61,7 +62,7 @@ class Bench:
         launcher = Distrusting(inherited_course(), "verdicts") if asked_for.sandbox else None
         runner = Runner("verdicts", asked_for, run_lock=run_lock, launcher=launcher)
         try:
-            return runner.run(item, "process", [1], self.folder / "test_x")
+            return runner.run(Case(item, "process", [1], self.folder / "test_x"))
         finally:
             runner.close()
 
@@ -274,7 +275,7 @@ def test_a_harness_without_memory_gives_no_points_even_if_only_a_callback_notice
 
 
 def test_failures_on_a_machine_that_stays_busy_are_inconclusive(bench: Bench) -> None:
-    bench.busy = [True] * in_processes.MAX_STARVED_RUNS
+    bench.busy = [True] * retries.MAX_STARVED_RUNS
     report = bench.run(fails)
     assert (report.status, report.runs, report.failed_seeds, report.undecided) == ("inconclusive", 1, [], 1)
     assert report.failure
@@ -297,7 +298,7 @@ def test_a_history_that_is_not_linearizable_counts_even_on_a_busy_machine(bench:
 
 def test_an_inconclusive_test_is_repeated(bench: Bench) -> None:
     report = bench.run(is_inconclusive)
-    assert (report.status, report.starved) == ("inconclusive", in_processes.MAX_STARVED_RUNS - 1)
+    assert (report.status, report.starved) == ("inconclusive", retries.MAX_STARVED_RUNS - 1)
 
 
 def test_until_confident_repeats_a_test_until_there_is_a_decision(bench: Bench) -> None:
@@ -463,7 +464,7 @@ def test_files_are_deleted_when_earlier_tests_have_left_too_many(tmp_path: Path)
     item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY, "test_x")
     runner.processes._launcher.max_kept_bytes = 2000
     try:
-        reports = [runner.run(item, "process", [1], tmp_path / str(number)) for number in range(10)]
+        reports = [runner.run(Case(item, "process", [1], tmp_path / str(number))) for number in range(10)]
     finally:
         runner.close()
     assert (tmp_path / "0" / FILE).exists()
@@ -493,7 +494,7 @@ def test_files_also_count_if_the_harness_fails_after_the_test(tmp_path: Path, mo
     item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY, "test_x")
     runner.processes._launcher.max_kept_bytes = 0
     with contextlib.closing(runner), pytest.raises(MemoryError):
-        runner.run(item, "process", [1], tmp_path)
+        runner.run(Case(item, "process", [1], tmp_path))
     assert [path.name for path in tmp_path.rglob("*") if path.is_file()] == ["deleted.txt"]
 
 
@@ -510,7 +511,7 @@ def test_the_import_does_not_count_towards_the_time_of_the_first_test(tmp_path: 
     item = GradedItem("test_x", Path(__file__), needs_the_lab, GradingInfo("x", "A", 1, within=3.0), suite, "test_x")
     runner = Runner("verdicts", options.TestOptions(course=inherited_course(), submission=tmp_path, record=False))
     try:
-        assert runner.run(item, "process", [1], tmp_path / "test_x").status == "passed"
+        assert runner.run(Case(item, "process", [1], tmp_path / "test_x")).status == "passed"
     finally:
         runner.close()
 
@@ -525,6 +526,6 @@ def test_a_test_does_not_start_without_free_ports(
     runner.processes._launcher.shares_ports = True
     item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY, "test_x")
     try:
-        assert runner.run(item, "process", [1], bench.folder / "test_x").status == status
+        assert runner.run(Case(item, "process", [1], bench.folder / "test_x")).status == status
     finally:
         runner.close()

@@ -83,8 +83,8 @@ def test_a_failure_of_a_fixture_is_known_by_its_type_and_has_no_hint(tmp_path, w
 
 @pytest.mark.slow
 def test_a_harness_without_memory_ends_like_a_crash(tmp_path):
-    body = "import labs.runner.pytest_plugin as plugin; plugin.msgspec = Greedy()"
-    prepare(tmp_path, SERVES, f"{body}\nclass Greedy:\n    def to_builtins(self, _): raise MemoryError")
+    body = "import labs.runner.run_suites as suites; suites.jsonlines = Greedy()"
+    prepare(tmp_path, SERVES, f"{body}\nclass Greedy:\n    def append(self, *_): raise MemoryError")
     assert run(tmp_path, "sandbox").returncode == -signal.SIGABRT
 
 

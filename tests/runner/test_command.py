@@ -17,7 +17,8 @@ import pytest
 from labs import cli
 from labs.course import inherited_course
 from labs.machine import available_resources
-from labs.runner import options, run_suites
+from labs.runner import options
+from labs.runner.worker_counts import worker_counts
 from tests import commands
 from tests.commands import ROOT, refused
 
@@ -165,9 +166,7 @@ def test_the_number_of_worker_processes(
 ) -> None:
     monkeypatch.setattr(available_resources, "cores", lambda: 8)
     monkeypatch.setattr(available_resources, "memory", lambda: math.inf)
-    assert (
-        run_suites._workers(options.TestOptions(course=inherited_course(), world=world, workers=asked), tests) == shared
-    )
+    assert worker_counts(options.TestOptions(course=inherited_course(), world=world, workers=asked), tests) == shared
 
 
 @pytest.mark.slow

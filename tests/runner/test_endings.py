@@ -130,13 +130,27 @@ def test_a_run_ends_normally_if_nobody_reads_its_output(tmp_path: Path) -> None:
         assert run.wait(timeout=LIMIT) == 0
 
 
+MARKS_SEED_1000 = """
+import os
+from labs.testing import graded
+SUITE = "viewservice"
+
+@graded(part="A", points=1, within=10)
+async def test_it(cluster):
+    "The worker's pipe cannot hold this many outcomes, so the harness has seen some."
+    if cluster.seed == 1000:
+        os.mkdir(f"{__file__}.reached")
+"""
+
+
 @pytest.mark.slow
 def test_an_interrupted_test_says_how_to_run_the_remaining_seeds(tmp_path: Path) -> None:
-    words = ["viewservice", "-k", "test_first_primary", "--world=sim", "--seeds=1000000", "-n1", f"--out={tmp_path}"]
+    (tmp_path / "test_own.py").write_text(MARKS_SEED_1000)
+    words = [tmp_path / "test_own.py", "--world=sim", "--seeds=1000000", "-n1", f"--out={tmp_path / 'run'}"]
     with subprocess.Popen([sys.executable, "-m", "labs", "test", *words], stdout=subprocess.PIPE, text=True) as run:
         try:
             deadline = time.monotonic() + LIMIT
-            while not any(file.read_text() for file in tmp_path.glob("*/*/progress")):
+            while not (tmp_path / "test_own.py.reached").exists():
                 assert time.monotonic() < deadline, "no seed has run"
                 time.sleep(0.05)
             run.send_signal(signal.SIGINT)

@@ -11,6 +11,7 @@ from labs.catalogue.selection import select_one
 from labs.course import inherited_course
 from labs.runner.one_test import Runner
 from labs.runner.options import TestOptions as Options
+from labs.runner.parametrization import Case
 from labs.scoring.failure_headlines import headline
 from labs.scoring.results import Failure
 
@@ -35,7 +36,9 @@ def failure_with(code: str, folder: Path) -> Failure:
     (package / "roles.py").write_text(ROLES.format(indent(dedent(code), "    ")))
     runner = Runner("test-endless-loops", Options(course=inherited_course(), submission=package.parent))
     try:
-        report = runner.run(select_one(inherited_course(), "lab1::test_first_primary"), "sim", [1], folder / "run")
+        report = runner.run(
+            Case(select_one(inherited_course(), "lab1::test_first_primary"), "sim", [1], folder / "run")
+        )
     finally:
         runner.close()
     assert report.failure

@@ -3,13 +3,15 @@
 import errno
 import os
 import tempfile
+from contextlib import nullcontext
 from unittest.mock import Mock
 
 import pytest
 
 from labs.course import inherited_course
-from labs.runner.disk_plugin import FullDiskPlugin, check_space
+from labs.runner.disk_check import check_attempt, check_space
 from labs.runner.options import TestOptions as Options
+from labs.scoring.results import Attempt, Failure
 from labs.support import disk_space
 from labs.support.exit_status import EXIT_INCONCLUSIVE, BadUsage
 from tests.commands import ROOT, lab
@@ -60,7 +62,8 @@ def test_a_quota_is_named_in_one_line(tmp_path, fills_at, options):
         ("process", "no reply", False, {}, False),
         ("process", NO_SPACE, False, {}, True),
         ("process", NO_SPACE, False, {"sandbox": True}, False),
-        ("process", NO_SPACE, True, {"builds": ROOT}, False),
+        ("process", NO_SPACE, True, {"is_grading": True}, False),
+        ("process", NO_SPACE, True, {"builds": ROOT}, True),
         ("sim", "no reply", True, {}, False),
         ("sim", NO_SPACE, False, {}, True),
     ],
@@ -69,12 +72,9 @@ def test_only_a_failure_that_the_disk_may_have_caused_stops_the_run(
     monkeypatch, world, message, is_full, chosen, stops
 ):
     monkeypatch.setattr(disk_space, "why_full", lambda _: errno.ENOSPC if is_full else None)
-    monkeypatch.setattr(pytest, "exit", stop := Mock())
-    reporter = Mock(shows_results=True)
-    plugin = FullDiskPlugin(Options(course=inherited_course(), **chosen), reporter)
-    plugin.pytest_runtest_logreport(Mock(lab={"world": world, "status": "failed"}, longreprtext=message))
-    assert stop.called == stops
-    assert reporter.shows_results != stops
+    attempt = Attempt("t", "T", "A", "s", "lab", world, 1, "failed", failure=Failure(message, 1, "", ""))
+    with pytest.raises(disk_space.DiskFull) if stops else nullcontext():
+        check_attempt(Options(course=inherited_course(), **chosen), attempt)
 
 
 def test_a_folder_of_another_user_is_refused(monkeypatch, tmp_path):

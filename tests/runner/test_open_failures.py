@@ -13,20 +13,19 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, rule, run_state_machine_as_test
 
 from labs.catalogue.selection import select
+from labs.cluster.outcome import Outcome
 from labs.course import inherited_course
 from labs.runner import open_failures
-from labs.runner.attempts import WorldReport
+from labs.runner.attempts import attempt_of
 from labs.runner.built_programs import Program
 from labs.runner.code_versions import CodeVersions
 from labs.runner.in_simulation import SimRunner
-from labs.runner.next_steps import NextSteps
 from labs.runner.open_failures import Record, SimRun, failing_tests
 from labs.runner.options import TestOptions as Options
-from labs.runner.parametrization import RunVariant, blank_attempt
-from labs.runner.pytest_plugin import _fill_in
+from labs.runner.parametrization import Case
+from labs.runner.run_events import ignore
 from labs.runner.selected_tests import selected
-from labs.scoring.results import Failure
-from labs.simulation.one_run import Outcome
+from labs.screen.next_steps import NextSteps
 from labs.traces.findings import Finding
 from tests.commands import planted
 
@@ -72,21 +71,18 @@ class Student:
         options = Options(course=COURSE, world=world, **chosen)
         self.record = Record(options)
         self.simulated = []
-        if world == "sim":
-            report = self._simulate(options, test.for_episode(options.episode))
-        else:
-            report = WorldReport("failed", 1, [1], Failure("wrong", 1, "", "")) if fails else WorldReport("passed", 1)
-        self.attempt = blank_attempt(options, test, RunVariant(world))
-        _fill_in(self.attempt, report, 0.0)
+        case = Case(test.for_episode(options.episode), world, options.seeds_from(), self.folder / "run")
+        real_run = Outcome(1, "failed" if fails else "passed", "wrong", world="process")
+        self.attempt = attempt_of(case, options, self._simulate(options, case) if world == "sim" else [real_run])
         self.advice = lambda: "\n".join(
             line.plain for line in NextSteps(options, self.record).open_failure(test, world)
         )
-        return report.status, *self.record.add_results([(test, [self.attempt])])
+        return self.attempt.status, *self.record.add_results([(test, [self.attempt])])
 
-    def _simulate(self, options, test):
+    def _simulate(self, options, case):
         runner = SimRunner(self, options, 1)
         runner._workers, runner.more_seconds = self, SEEDS_IN_TIME - 1
-        return runner.run(test, options.seeds_from(), self.folder / "run")
+        return runner.run(case, ignore)
 
     def get(self, package, world):
         return Program()

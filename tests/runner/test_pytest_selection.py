@@ -172,7 +172,7 @@ def test_the_guide_names_each_option_that_pytest_lacks():
     guide = (ROOT / "docs/students/testing-reference.md").read_text().partition("## pytest")[2]
     shared = {"--course", "--edition", "-k", "-x", "-n", *(f"--{name.replace('_', '-')}" for name in PLUGIN_OPTIONS)}
     for option in cli.lab.commands["test"].params:
-        if option.name != "targets" and shared.isdisjoint(option.opts):
+        if option.name != "targets" and not option.hidden and shared.isdisjoint(option.opts):
             assert all(f"`{word}" in guide for word in (*option.opts, *option.secondary_opts)), option.opts
 
 

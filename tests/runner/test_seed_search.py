@@ -14,7 +14,8 @@ import pytest
 
 from labs.catalogue.selection import select
 from labs.course import inherited_course
-from labs.runner.seed_search import EXTRA_RUNS_PER_ROUND, not_reached, schedule_runs
+from labs.runner.seed_search import EXTRA_RUNS_PER_ROUND, schedule_runs
+from labs.screen.search_command import not_reached
 from tests import commands
 
 RARE: Final = """

@@ -12,10 +12,12 @@ from typing import Final, NamedTuple
 
 import pytest
 
+from labs.catalogue.graded_item import World
 from labs.catalogue.selection import select_one
 from labs.course import inherited_course
-from labs.runner.one_test import Runner, World
+from labs.runner.one_test import Runner
 from labs.runner.options import TestOptions as Options
+from labs.runner.parametrization import Case
 
 SERVER: Final = """
 import asyncio
@@ -373,7 +375,7 @@ def failure(submission: Path, world: World, code: str, folder: Path) -> str:
     )
     runner = Runner(f"test-{time.time_ns()}", Options(course=inherited_course(), submission=submission, record=False))
     try:
-        report = runner.run(select_one(inherited_course(), "lab1::test_first_primary"), world, [1], folder)
+        report = runner.run(Case(select_one(inherited_course(), "lab1::test_first_primary"), world, [1], folder))
     finally:
         runner.close()
     assert report.failure is not None, "the error was not noticed"

@@ -5,12 +5,14 @@ from pathlib import Path
 
 import msgspec
 import pytest
+from msgspec.structs import replace
 
 from labs.catalogue.graded_item import GradedItem
 from labs.cluster.grading import GradingInfo
 from labs.course import inherited_course
-from labs.runner.failure_artifacts import line_of_test
-from labs.runner.run_suites import _status
+from labs.runner.failures import line_of_test
+from labs.runner.finished_run import FinishedRun
+from labs.runner.options import TestOptions as Options
 from labs.scoring.pass_rate import Policy, RunCounts
 from labs.scoring.results import Attempt, Failure, Status, count_runs, folder_name, summarise
 from labs.support.exit_status import EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_PASSED
@@ -114,8 +116,8 @@ def test_a_failure_outweighs_an_inconclusive_run() -> None:
     ],
 )
 def test_exit_status(statuses: list[Status], status: int) -> None:
-    code = 0 if set(statuses) == {"passed"} else 1
-    assert _status([summarise([attempt(each)]) for each in statuses], code) == status
+    attempts = [replace(attempt(each), test=str(number)) for number, each in enumerate(statuses)]
+    assert FinishedRun(Options(course=inherited_course()), [], Path(), attempts).exit_status() == status
 
 
 def test_every_item_has_a_folder_of_its_own() -> None:

@@ -3,7 +3,7 @@
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from labs.simulation.one_run import Outcome
+from labs.cluster.outcome import Outcome
 from labs.simulation.sim_cluster import SimCluster
 from tests.simulating import run
 

@@ -22,12 +22,12 @@ def digests() -> dict[str, str]:
         for seed in SEEDS:
             outcome = run(scenario, "echo_lab", seed)
             assert outcome.status == "passed", outcome.message
-            by_run[f"{scenario.__name__} {seed}"] = outcome.digest
+            by_run[f"{scenario.__name__} {seed}"] = outcome.sim.digest
     for seed in SEEDS:
-        choices = run(break_everything, "echo_lab", seed, record_choices=True).choices
+        choices = run(break_everything, "echo_lab", seed, record_choices=True).sim.choices
         outcome = run(break_everything, "echo_lab", seed, schedule=choices[::2])
         assert outcome.status == "passed", outcome.message
-        by_run[f"half of break_everything {seed}"] = outcome.digest
+        by_run[f"half of break_everything {seed}"] = outcome.sim.digest
     return by_run
 
 

@@ -13,9 +13,9 @@ from plays import passes, play
 from repeated import break_everything
 
 from labs.cluster import Cluster
+from labs.cluster.choices import Choice, Choices
 from labs.cluster.faults import EVIL, NONE, UNRELIABLE, Faults, MessageFate
 from labs.cluster.storm import Storm
-from labs.simulation.choices import Choice, Choices
 from labs.simulation.network import NORMAL_DELAY_RANGE
 from labs.simulation.sim_cluster import SimCluster
 
@@ -74,12 +74,12 @@ def test_the_simplest_fate_has_only_faults_that_always_happen(faults: Faults, fa
 def test_recorded_choices_replay_exactly_the_same_run() -> None:
     before = passes(break_everything)
     noted = passes(break_everything, record_choices=True)
-    assert before.choices == []
-    assert noted.digest == before.digest
-    assert {choice.of.split()[0] for choice in noted.choices} == {"delay", "fate"}
-    again = passes(break_everything, schedule=through_json(noted.choices))
-    assert again.digest == before.digest
-    assert again.choices == noted.choices
+    assert before.sim.choices == []
+    assert noted.sim.digest == before.sim.digest
+    assert {choice.of.split()[0] for choice in noted.sim.choices} == {"delay", "fate"}
+    again = passes(break_everything, schedule=through_json(noted.sim.choices))
+    assert again.sim.digest == before.sim.digest
+    assert again.sim.choices == noted.sim.choices
 
 
 def through_json(made: list[Choice]) -> list[Choice]:
@@ -101,7 +101,7 @@ def test_a_run_with_an_empty_schedule_has_no_faults_and_the_shortest_delays() ->
         assert "failed" not in await relays(cluster)
         assert cluster.network.delay("a", "b") == NORMAL_DELAY_RANGE[0]
 
-    assert passes(scenario, schedule=[]).choices == []
+    assert passes(scenario, schedule=[]).sim.choices == []
     assert "failed" in play(scenario).message
 
 
@@ -112,7 +112,7 @@ def test_one_fault_of_many_can_be_kept() -> None:
         heard[:] = await relays(cluster)
 
     noted = passes(scenario, record_choices=True)
-    losses = [choice for choice in noted.choices if choice.of == "fate of a > b"]
+    losses = [choice for choice in noted.sim.choices if choice.of == "fate of a > b"]
     assert heard.count("failed") == len(losses) > 1
     passes(scenario, schedule=[losses[1]])
     assert [number for number, answer in enumerate(heard) if answer == "failed"] == [losses[1].number]
@@ -145,7 +145,7 @@ def test_a_schedule_can_contain_a_single_action_of_a_storm() -> None:
         assert all(cluster.link(src, dst).up for src in "abcde" for dst in "abcde")
 
     noted = passes(scenario, seed=3, record_choices=True)
-    blows = [choice for choice in noted.choices if choice.of == "storm"]
+    blows = [choice for choice in noted.sim.choices if choice.of == "storm"]
     assert [blow.value for blow in blows] == [each[1:] for each in actions]
     assert sum(blow[1] == "kill" for blow in actions) == 2
     passes(scenario, seed=3, schedule=[])
@@ -163,6 +163,6 @@ def test_choices_of_the_test_itself_can_be_replayed() -> None:
 
     failed = play(scenario, record_choices=True)
     assert failed.status == "failed"
-    needed = [choice for choice in failed.choices if choice.value == "y"][:1]
+    needed = [choice for choice in failed.sim.choices if choice.value == "y"][:1]
     assert f"{needed[0].value}" in play(scenario, schedule=needed).message
-    passes(scenario, schedule=[choice for choice in failed.choices if choice.value != "y"])
+    passes(scenario, schedule=[choice for choice in failed.sim.choices if choice.value != "y"])

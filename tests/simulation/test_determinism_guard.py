@@ -16,9 +16,9 @@ from echo_lab import mischief
 from echo_lab.roles import Echo, Misbehave
 from plays import passes, play
 
+from labs.cluster.outcome import Outcome
 from labs.course.tracebacks import is_user_code
 from labs.simulation import determinism_guard, event_loop
-from labs.simulation.one_run import Outcome
 from labs.simulation.sim_cluster import SimCluster
 
 with determinism_guard.installed():  # a worker also installs the guard before it imports a lab
@@ -105,7 +105,7 @@ def test_code_that_never_waits_is_stopped(monkeypatch: pytest.MonkeyPatch) -> No
     monkeypatch.setattr("common.mistakes.MOST_COMPUTING", 0.1)
     outcome = misbehave("endless_loop")
     assert outcome.status == "failed"
-    assert outcome.runaway
+    assert outcome.sim.runaway
     assert "Runaway: s-1 makes no progress while it handles Misbehave\n" in outcome.message
     assert "at echo_lab/mischief.py:" in outcome.message
     assert " in endless_loop: while True:" in outcome.message
@@ -115,7 +115,7 @@ def test_a_loop_in_which_time_does_not_pass_is_stopped(monkeypatch: pytest.Monke
     monkeypatch.setattr(event_loop, "MAX_STEPS_PER_INSTANT", 1000)
     outcome = misbehave("busy_waiting")
     assert outcome.status == "failed"
-    assert outcome.runaway
+    assert outcome.sim.runaway
     assert re.search(r"Runaway: s-1 .* no time passes .* Misbehave", outcome.message)
     assert "in busy_waiting: await asyncio.sleep(0)" in outcome.message
     assert "call its clear()" in outcome.message

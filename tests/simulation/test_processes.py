@@ -267,7 +267,7 @@ def test_an_exception_in_a_server_ends_a_wait_of_the_test_at_once() -> None:
     assert outcome.status == "failed"
     assert "s-1 (broken) exited unexpectedly. A server runs until it is killed.\nZeroDivisionError" in outcome.message
     assert "ZeroDivisionError: one of its own" in outcome.message
-    assert outcome.virtual_seconds < 1
+    assert outcome.sim.virtual_seconds < 1
 
 
 def test_other_servers_cannot_reach_a_stopped_server() -> None:

@@ -31,16 +31,16 @@ def test_runs_have_the_saved_digests_with_any_hash_seed(hash_seed: str) -> None:
 
 
 def test_each_seed_leads_to_a_different_run() -> None:
-    assert len({passes(break_everything, seed).digest for seed in range(5)}) == 5
+    assert len({passes(break_everything, seed).sim.digest for seed in range(5)}) == 5
 
 
 def test_a_run_is_the_same_after_other_runs() -> None:
     first = passes(break_everything, 7)
     passes(break_everything, 8)
     again = passes(break_everything, 7)
-    assert again.digest == first.digest
-    assert again.virtual_seconds == first.virtual_seconds
-    assert again.messages == first.messages
+    assert again.sim.digest == first.sim.digest
+    assert again.sim.virtual_seconds == first.sim.virtual_seconds
+    assert again.sim.messages == first.sim.messages
 
 
 def test_a_failure_is_repeated_exactly() -> None:
@@ -50,8 +50,8 @@ def test_a_failure_is_repeated_exactly() -> None:
 
     first, again = play(scenario), play(scenario)
     assert first.status == "failed"
-    assert first.digest == again.digest
-    assert first.digest != passes(break_everything).digest
+    assert first.sim.digest == again.sim.digest
+    assert first.sim.digest != passes(break_everything).sim.digest
 
 
 def test_a_trace_can_be_saved_and_read(tmp_path: Path) -> None:
@@ -61,7 +61,7 @@ def test_a_trace_can_be_saved_and_read(tmp_path: Path) -> None:
         await cluster.kill("a")
 
     outcome = passes(scenario, folder=tmp_path)
-    assert outcome.digest == passes(scenario).digest
+    assert outcome.sim.digest == passes(scenario).sim.digest
     header, events = read(tmp_path / FILE)
     assert (header.world, header.package, header.seed) == ("sim", "echo_lab", 1)
     assert [event.kind for event in events if event.kind != "log"] == [

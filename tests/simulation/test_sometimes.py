@@ -16,6 +16,7 @@ from labs.course import inherited_course
 from labs.course.manifest import Suite
 from labs.runner import options
 from labs.runner.one_test import Runner
+from labs.runner.parametrization import Case
 from labs.simulation.sim_cluster import SimCluster
 from labs.traces.history import History
 
@@ -38,7 +39,7 @@ def item(test: str) -> GradedItem:
 
 
 def test_inconclusive_seeds_do_not_count_as_failures(runner: Runner, tmp_path: Path) -> None:
-    report = runner.run(item("test_is_inconclusive"), "sim", range(3), tmp_path)
+    report = runner.run(Case(item("test_is_inconclusive"), "sim", range(3), tmp_path))
     assert (report.status, report.runs, report.failed_seeds, report.undecided) == ("inconclusive", 3, [], 3)
 
 
@@ -48,7 +49,7 @@ def test_a_run_records_which_situations_happened() -> None:
             cluster.sometimes("a", happened)
         cluster.sometimes("b", False, seeds=100)
 
-    assert passes(scenario).marks == {"a": Situation(True, 20), "b": Situation(False, 100)}
+    assert passes(scenario).sim.marks == {"a": Situation(True, 20), "b": Situation(False, 100)}
 
 
 async def test_a_repetition_after_a_lost_reply_is_counted(cluster: SimCluster) -> None:
@@ -95,9 +96,9 @@ def test_a_history_returns_the_operations_in_progress() -> None:
 
 
 def test_a_test_fails_if_the_situation_happens_with_no_seed(runner: Runner, tmp_path: Path) -> None:
-    report = runner.run(item("test_should_sometimes_get_seed_11"), "sim", range(20), tmp_path)
+    report = runner.run(Case(item("test_should_sometimes_get_seed_11"), "sim", range(20), tmp_path))
     assert report.status == "passed"
-    report = runner.run(item("test_should_sometimes_get_seed_11"), "sim", range(100, 120), tmp_path)
+    report = runner.run(Case(item("test_should_sometimes_get_seed_11"), "sim", range(100, 120), tmp_path))
     assert (report.status, report.runs, report.failed_seeds) == ("failed", 20, [])
     assert report.failure is not None
     assert "In none of 20 seeds did this happen" in report.failure.message
@@ -108,11 +109,13 @@ def test_a_test_fails_if_the_situation_happens_with_no_seed(runner: Runner, tmp_
 
 
 def test_with_few_seeds_the_situation_need_not_happen(runner: Runner, tmp_path: Path) -> None:
-    assert runner.run(item("test_should_sometimes_get_seed_11"), "sim", range(100, 119), tmp_path).status == "passed"
+    assert (
+        runner.run(Case(item("test_should_sometimes_get_seed_11"), "sim", range(100, 119), tmp_path)).status == "passed"
+    )
 
 
 def test_a_failed_seed_is_reported_instead(runner: Runner, tmp_path: Path) -> None:
-    report = runner.run(item("test_should_sometimes_get_seed_11"), "sim", range(990, 1010), tmp_path)
+    report = runner.run(Case(item("test_should_sometimes_get_seed_11"), "sim", range(990, 1010), tmp_path))
     assert (report.status, report.runs, report.failed_seeds) == ("failed", 11, [1000])
     assert report.failure is not None
     assert report.failure.seed == 1000

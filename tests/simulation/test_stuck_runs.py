@@ -77,7 +77,7 @@ def test_a_wait_that_backs_off_keeps_its_first_checks_and_its_time_limit(true_fr
 
 def test_a_repeated_run_has_the_same_report() -> None:
     one, other = play(deadlock), play(deadlock)
-    assert (one.digest, one.stuck) == (other.digest, other.stuck)
+    assert (one.sim.digest, one.stuck) == (other.sim.digest, other.stuck)
 
 
 def test_a_run_without_further_events_has_a_report() -> None:
@@ -150,7 +150,7 @@ def test_the_report_contains_the_state_of_working_servers(busy: bool) -> None:
     (of_d,) = (each for each in asked if each.startswith("d: running"))
     assert "Max() is not answered" in of_d
     assert not went_on
-    assert outcome.virtual_seconds == (4.9 if busy else pytest.approx(0.01, abs=0.02))
+    assert outcome.sim.virtual_seconds == (4.9 if busy else pytest.approx(0.01, abs=0.02))
     assert play(scenario, limit=4.9).stuck == outcome.stuck
 
 

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from labs.cluster.outcome import Outcome
 from labs.simulation.job import SimJob
-from labs.simulation.one_run import Outcome
 from labs.simulation.worker_pool import SimWorker
 
 HERE = Path(__file__).parent
@@ -36,9 +36,9 @@ def test_each_seed_has_an_outcome(worker: SimWorker) -> None:
     outcomes = run(worker, "test_passes", range(20))
     assert [outcome.seed for outcome in outcomes] == list(range(20))
     assert {outcome.status for outcome in outcomes} == {"passed"}
-    assert len({outcome.digest for outcome in outcomes}) == 20
+    assert len({outcome.sim.digest for outcome in outcomes}) == 20
     assert outcomes[0].logs == {}
-    assert run(worker, "test_passes", [5])[0].digest == outcomes[5].digest
+    assert run(worker, "test_passes", [5])[0].sim.digest == outcomes[5].sim.digest
 
 
 def test_a_failure_shows_the_compared_values(worker: SimWorker, tmp_path: Path) -> None:
@@ -111,8 +111,8 @@ def test_several_processes_share_the_seeds() -> None:
     with SimWorker(processes=3) as workers, SimWorker() as one:
         outcomes = run(workers, "test_passes", range(50))
         assert sorted(outcome.seed for outcome in outcomes) == list(range(50))
-        alone = {outcome.seed: outcome.digest for outcome in run(one, "test_passes", range(50))}
-        assert {outcome.seed: outcome.digest for outcome in outcomes} == alone
+        alone = {outcome.seed: outcome.sim.digest for outcome in run(one, "test_passes", range(50))}
+        assert {outcome.seed: outcome.sim.digest for outcome in outcomes} == alone
         assert sum(process._process is not None for process in workers._processes) == 3
 
 

@@ -7,7 +7,7 @@ import pytest
 from labs.course import inherited_course
 from labs.course.mistakes import changed_files, load_all, plant
 from labs.mistakes.detection_rates import expected_tests
-from labs.runner.failure_artifacts import failure_of, header_of_simulation, save_artifacts
+from labs.runner.failure_artifacts import header_of_simulation, save_artifacts
 from labs.runner.options import TestOptions as Options
 from labs.runner.sim_jobs import job_for
 from labs.simulation.worker_pool import SimWorker
@@ -55,7 +55,7 @@ def test_a_mistake_is_noticed_and_its_story_rests_on_its_trace(lab, mistake, tmp
     place = tmp_path / str(outcome.seed)
     if not (place / events.FILE).exists():
         pytest.skip("a run that never ends, or that cannot be simulated, has no trace")
-    save_artifacts(outcome, place, failure_of(first.for_episode(outcome.episode), outcome, "", str(place)))
+    save_artifacts(first, outcome, place)
     story = check_story(*events.read(place / events.FILE))
     if not depends_on_addresses(mistake):
         assert story == snapshot

@@ -61,7 +61,7 @@ def record(folder: Path) -> Path:
     outcome = run(scenario, HEADER.package, HEADER.seed, folder=folder, header=HEADER)
     assert outcome.status == "failed", outcome
     verdict = RunVerdict("failed", "at test_pbservice.py:12: assert view.backup", [2])
-    append(folder / FILE, Event(outcome.virtual_seconds, "verdict", text="expected a backup", body=verdict))
+    append(folder / FILE, Event(outcome.sim.virtual_seconds, "verdict", text="expected a backup", body=verdict))
     return folder / FILE
 
 

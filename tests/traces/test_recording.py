@@ -100,7 +100,7 @@ def in_simulation(folder: Path) -> list[Event]:
 
     outcome = play(scenario, folder=folder)
     assert "exited unexpectedly" in outcome.message
-    assert outcome.digest == play(_unrecorded).digest, "recording has changed the run"
+    assert outcome.sim.digest == play(_unrecorded).sim.digest, "recording has changed the run"
     return read(folder / FILE)[1]
 
 

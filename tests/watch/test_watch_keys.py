@@ -24,7 +24,8 @@ from labs.course import inherited_course
 from labs.runner import open_failures
 from labs.runner.options import TestOptions as Options
 from labs.runner.selected_tests import select_for
-from labs.scoring.results import Failure
+from labs.scoring.results import ATTEMPTS_FILE, Attempt, Failure
+from labs.support import jsonlines, run_folders
 from labs.watch import watch_children, watch_files, watch_hints, watch_mode
 from labs.watch.watch_children import WatchedFailure
 from labs.watch.watch_plan import WatchRun
@@ -204,14 +205,20 @@ def test_a_signal_that_comes_while_the_pager_starts_ends_the_pager(monkeypatch, 
 
 
 def test_the_failure_is_that_of_the_own_run_and_not_of_the_latest(monkeypatch, tmp_path):
-    monkeypatch.setattr(watch_children, "runs_folder", lambda: tmp_path / "runs")
-    monkeypatch.setattr(watch_children.TestProcess, "_failure_in", lambda self, folder: folder)
-    monkeypatch.setattr(subprocess, "Popen", MagicMock())
-    process = watch_children.TestProcess(Options(course=inherited_course()), WatchRun([]), tmp_path)
-    for folder, results in ((".", "ours"), ("runs/1", "ours"), ("runs/2", "theirs")):
-        (tmp_path / folder).mkdir(parents=True, exist_ok=True)
-        (tmp_path / folder / "result.json").write_text(results)
-    assert process.failure() == tmp_path / "runs/1"
+    monkeypatch.setattr(run_folders, "runs_folder", lambda: tmp_path)
+    monkeypatch.setattr(subprocess, "Popen", start := MagicMock())
+    options = Options(("counter",), course=inherited_course())
+    test, *_ = select_for(options)
+    process = watch_children.TestProcess(options, WatchRun([test]), tmp_path)
+    (words,) = start.call_args.args
+    own = tmp_path / words[words.index("--run-name") + 1]
+    for folder in (own, tmp_path / "99999999-later"):
+        folder.mkdir()
+        attempt = Attempt(
+            test.id, "", "A", "counter", "counter", "process", 1, "failed", failure=Failure("x", 1, "", "")
+        )
+        jsonlines.append(folder / ATTEMPTS_FILE, attempt)
+    assert process.failure().folder == own
 
 
 def test_the_debugger_opens_the_own_failure_and_not_the_latest(monkeypatch, tmp_path):

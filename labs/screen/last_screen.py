@@ -4,40 +4,29 @@ If all this does not fit the terminal, the details of the failure are printed fi
 in which the failure's evidence gets its rows before the commands do.
 """
 
-import os
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from contextlib import suppress
 from functools import cached_property
-from pathlib import Path
 from typing import Final, get_args
 
 from msgspec.structs import replace
 from rich.console import Console
+from rich.panel import Panel
 from rich.text import Text
 
 from labs.catalogue.graded_item import GradedItem
 from labs.catalogue.selection import are_whole_labs, select, whole_original_labs
-from labs.course.manifest import Suite
-from labs.machine import machine_limits
-from labs.runner import failure_text, points_summary, stage_progress
-from labs.runner.lower_services import LowerFailure, LowerServices
-from labs.runner.next_steps import NextSteps
+from labs.runner.finished_run import FinishedRun
+from labs.runner.lower_services import LowerFailure
 from labs.runner.open_failures import Change, Record
-from labs.runner.options import TestOptions
-from labs.runner.screen_rows import Room, side_by_side
-from labs.scoring.failure_headlines import headline, unimplemented_headline
-from labs.scoring.results import Attempt, Failure, TestResult, by_test, failures_in_order, remarks, summarise
-from labs.story.attach_to_failure import explain
+from labs.scoring.failure_headlines import unimplemented_headline
+from labs.scoring.results import Attempt, Failure, TestResult, by_test, remarks, summarise
+from labs.screen import failure_text, points_summary, stage_progress
+from labs.screen.next_steps import NextSteps
+from labs.screen.screen_rows import Room, side_by_side
 from labs.support import explanation_errors
 from labs.support.exit_status import BadUsage
 from labs.support.paths import display_path
 
-Simplifier = Callable[[str, Failure, Callable[[str], object]], Failure | None]
-"""Finds the simplest run in which a test fails, and returns its failure, or None if there is no such run.
-
-The arguments are the id of the test, its failure, and a function that shows the progress.
-"""
 MIN_STORY_WIDTH: Final = 40
 """The story of a failure gets at least this many columns."""
 PROMPT_ROWS: Final = 1
@@ -49,116 +38,53 @@ NAMED_CHANGES: Final[tuple[Change, ...]] = ("fixed", "newly failing")
 """The tests with these changes are listed by their titles."""
 
 
-def gets_ctrl_c(console: Console) -> bool:
-    """Whether Ctrl-C goes to this process. Under `--watch` it goes to the watch, and ends it."""
-    try:
-        return os.tcgetpgrp(console.file.fileno()) == os.getpgrp()
-    except OSError:
-        return False
-
-
-@dataclass(frozen=True, slots=True)
-class FinishedRun:
-    """What the last screen shows."""
-
-    folder: Path
-    attempts: list[Attempt]
-    """The results of all selected tests. Those that have not run are "skipped"."""
-    seconds: float
-    interrupted: bool
+def story_width(console: Console) -> int:
+    """Return the columns that the story of a failure gets."""
+    return max(MIN_STORY_WIDTH, console.width - len(failure_text.INDENT))
 
 
 class LastScreen:
-    """Prepares and prints the end of a run of the tests `items`. It adds the run's results to the record."""
+    """Prints the end of a run. The record already has the run's results."""
 
-    def __init__(
-        self, console: Console, options: TestOptions, items: Sequence[GradedItem], run: FinishedRun, record: Record
-    ) -> None:
+    def __init__(self, console: Console, run: FinishedRun, record: Record) -> None:
         self._console = console
-        self._options = options
-        self._items = {item.id: item for item in items}
+        self._options = run.options
+        self._items = {item.id: item for item in run.items}
         self._run = run
+        self._attempts = run.shown
+        self._failed = run.failed
+        self._changes = run.changes
+        self._explanation = run.explanation
         self._record = record
-        self._steps = NextSteps(options, record)
-        self._failed = failures_in_order(run.attempts)
-        self._changes = record.add_results((self._item(attempts[0]), attempts) for attempts in by_test(run.attempts))
-        self._is_simplified = False
-        self._reached_limit = ""
-        """The message about a limit of the machine that has stopped a step of the explanation."""
-        self._lower_failure: LowerFailure | None = None
-        self._lower_not_passed: list[Suite] = []
-        first = self._failed[0].failure if self._failed else None
-        self._failure_folder = Path(first.folder) if first else run.folder
-        """The folder of the shown failure's original run. A simpler run is in a subfolder."""
-
-    @property
-    def can_simplify(self) -> bool:
-        """Whether to look for a simpler run of the failure that will be shown."""
-        attempt = self._failed[0]
-        return attempt.world == "sim" and attempt.status == "failed" and not self._run.interrupted
-
-    @contextmanager
-    def catching_errors(self) -> Iterator[None]:
-        """Guard a step of the explanation. If the step raises an exception, the screen says so."""
-        with explanation_errors.saved_in(self._failure_folder):
-            try:
-                yield
-            except Exception as error:
-                if not (limit := machine_limits.explain(error)):
-                    raise
-                self._reached_limit = limit
-
-    def explain_failure(self, simplify: Simplifier | None, progress: Callable[[str], object]) -> None:
-        """Add a story to the failure that will be shown. In the simulation, first look for a simpler run.
-
-        If Ctrl-C ends the search, explain the original run before `KeyboardInterrupt` is passed on.
-        """
-        attempt = self._failed[0]
-        failure = attempt.failure
-        assert failure
-        try:
-            if simplify and self.can_simplify:
-                test = self._item(attempt).id
-                hint = " (Ctrl-C skips this)" if gets_ctrl_c(self._console) else ""
-                simpler = None
-                with self.catching_errors():
-                    simpler = simplify(test, failure, lambda step: progress(step + hint))
-                self._is_simplified = simpler is not None and headline(simpler.message) != headline(failure.message)
-                if simpler and simpler.episode != failure.episode:  # the replay command has the shrunk program
-                    self._is_simplified = False
-                attempt.failure = failure = simpler or failure
-        finally:
-            progress("explaining the failure")
-            self._record.add_shown(self._item(attempt), attempt)
-            width = max(MIN_STORY_WIDTH, self._console.width - len(failure_text.INDENT))
-            with self.catching_errors():
-                attempt.failure = explain(failure, self._options.course, width)
-
-    def check_lower_services(self, progress: Callable[[str], object]) -> None:
-        """Find out whether the services below the one that has failed work."""
-        attempt = self._failed[0]
-        failure = attempt.failure
-        assert failure
-        is_explained = failure.finding.server_error or failure.cause in ("not loaded", "not built", "crash")
-        if attempt.status != "failed" or is_explained or self._options.is_grading:
-            return
-        lower = LowerServices(self._options, self._item(attempt), failure.finding, self._record)
-        if not self._run.interrupted:
-            lower.simulate_first_stages(progress)
-        self._lower_failure, self._lower_not_passed = lower.failure(), lower.not_passed()
+        self._steps = NextSteps(run.options, record)
 
     @property
     def _lower_cause(self) -> LowerFailure | None:
-        failure = self._lower_failure
+        failure = self._explanation.lower_failure
         return failure if failure and failure.may_be_the_cause else None
 
     def _item(self, attempt: Attempt) -> GradedItem:
         return self._items[attempt.item_id]
 
     def show(self) -> None:
-        """Print the screen."""
+        """Print the screen. If nothing could be built, the user has already seen why."""
+        run = self._run
+        if self._attempts:
+            self._show_results()
+            if run.unbuilt:
+                self._console.print(Text(f"Not built, and so not tested: {', '.join(sorted(run.unbuilt))}", "red"))
+        if run.seeds_left:
+            self._print([Text(run.seeds_left)])
+        for problem in run.problems:
+            self._console.print(
+                Panel(Text(problem), title="outside of the tests", border_style="red", title_align="left")
+            )
+        if run.leftovers:
+            self._print([Text(run.leftovers)])
+
+    def _show_results(self) -> None:
         self._show_tables()
-        self._print([Text(f"* {remark}", "yellow") for remark in remarks(self._run.attempts)])
+        self._print([Text(f"* {remark}", "yellow") for remark in remarks(self._attempts)])
         if self._failed:
             self._show_failure(self._failed[0])
         else:
@@ -182,7 +108,7 @@ class LastScreen:
             self._print([Text(), *head, Text(failure_text.INDENT + line), *foot])
             return
         others = failure_text.format_others(console, self._failed)
-        whole = failure_text.format_full(console, failure, self._is_simplified)
+        whole = failure_text.format_full(console, failure, self._explanation.is_simplified)
         searches = self._steps.searches(self._item(attempt), failure, attempt.world)
         tools = [Text(f"{label:7} {command}") for label, command in self._tools(failure).items()]
         commands = [*tools, *self._replay(failure), *searches]
@@ -234,23 +160,22 @@ class LastScreen:
         lines = self._unfinished_before(attempt)
         if not lines and (failure := self._lower_cause):
             lines = self._steps.lower_cause(failure, attempt.suite, self._console.width)
-        if self._reached_limit:
-            lines.append(Text(f"The explanation is incomplete, because {self._reached_limit}", "yellow"))
-        file = self._failure_folder / explanation_errors.TRACEBACK_FILE
-        if file.exists():
+        if self._explanation.reached_limit:
+            lines.append(Text(f"The explanation is incomplete, because {self._explanation.reached_limit}", "yellow"))
+        if file := self._explanation.traceback_file:
             lines.append(Text(f"{explanation_errors.NOTE} Traceback: {display_path(file)}", "yellow"))
         return lines
 
     def _lower_note(self, attempt: Attempt) -> list[Text]:
         if self._lower_cause or self._unfinished_before(attempt):
             return []
-        if self._lower_failure:
-            return self._steps.lower_aside(self._lower_failure, self._console.width)
-        return self._steps.lower_untested(self._lower_not_passed, attempt.suite)
+        if self._explanation.lower_failure:
+            return self._steps.lower_aside(self._explanation.lower_failure, self._console.width)
+        return self._steps.lower_untested(self._explanation.lower_not_passed, attempt.suite)
 
     def _unfinished_before(self, failed: Attempt) -> list[Text]:
         """If a run in real processes was stopped before an earlier stage had finished, lead to that stage."""
-        unfinished = [each for each in self._run.attempts if each.status == "skipped" and each.world == "process"]
+        unfinished = [each for each in self._attempts if each.status == "skipped" and each.world == "process"]
         stage = min((each.stage for each in unfinished if each.lab == failed.lab), default=failed.stage)
         return self._steps.earlier_stage(failed.lab, stage) if stage < failed.stage else []
 
@@ -269,7 +194,7 @@ class LastScreen:
 
     def _open_failures(self) -> list[Text]:
         """Describe the first test that has passed now, but whose earlier failure is still open."""
-        passed = [attempt for attempt in self._run.attempts if attempt.status == "passed"]
+        passed = [attempt for attempt in self._attempts if attempt.status == "passed"]
         for attempt in sorted(passed, key=lambda attempt: attempt.rank):
             if lines := self._steps.open_failure(self._item(attempt), attempt.world):
                 return lines
@@ -277,7 +202,7 @@ class LastScreen:
 
     def _after_passing(self) -> list[Text]:
         """If all tests have passed, and they include all of their last stage, say what comes after that stage."""
-        attempts = [attempt for attempt in self._run.attempts if not self._item(attempt).is_generated]
+        attempts = [attempt for attempt in self._attempts if not self._item(attempt).is_generated]
         if not attempts or self._options.episode or any(attempt.status != "passed" for attempt in attempts):
             return []
         last = self._item(max(attempts, key=lambda attempt: attempt.rank))
@@ -301,7 +226,7 @@ class LastScreen:
 
     def _effort(self) -> list[Text]:
         """Say how hard the simulation has looked for a failure."""
-        simulated = [attempt for attempt in self._run.attempts if attempt.world == "sim"]
+        simulated = [attempt for attempt in self._attempts if attempt.world == "sim"]
         seeds = points_summary.seeds(simulated) if self._options.seeds_by_time else ""
         sweeps = points_summary.sweeps(
             ran=sum(attempt.episodes[0] for attempt in simulated),
@@ -335,7 +260,7 @@ class LastScreen:
         return side_by_side([*scores, *self._changes_line()], self._console.width)
 
     def _counts(self) -> Text:
-        counts = points_summary.tally([summarise(attempts) for attempts in by_test(self._run.attempts)])
+        counts = points_summary.tally([summarise(attempts) for attempts in by_test(self._attempts)])
         stopped = ("interrupted: ", "red") if self._run.interrupted else ""
         return Text.assemble(stopped, counts, f" in {self._run.seconds:.1f} s")
 
@@ -350,7 +275,7 @@ class LastScreen:
         options, labs = self._options, self._by_lab()
         if not self._failed and len(labs) > 1:
             return []
-        lab = (self._failed or self._run.attempts)[0].lab
+        lab = (self._failed or self._attempts)[0].lab
         selected = [item for item in self._items.values() if item.suite.lab == lab and not item.is_generated]
         if not selected:  # generated scenarios say nothing about the stages
             return []
@@ -363,7 +288,7 @@ class LastScreen:
     def _by_lab(self) -> dict[str, list[list[Attempt]]]:
         """Return the attempts at each test, by lab."""
         labs: dict[str, list[list[Attempt]]] = {}
-        for attempts in by_test(self._run.attempts):
+        for attempts in by_test(self._attempts):
             labs.setdefault(attempts[0].lab, []).append(attempts)
         return labs
 

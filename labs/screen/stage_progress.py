@@ -12,10 +12,10 @@ from rich.text import Text
 
 from labs.catalogue.graded_item import GradedItem
 from labs.course.manifest import Lab
-from labs.runner import points_summary
 from labs.runner.open_failures import Record
-from labs.runner.screen_rows import side_by_side
 from labs.scoring.results import TestResult
+from labs.screen import points_summary
+from labs.screen.screen_rows import side_by_side
 
 State = Literal["fails", "failed before", "unknown", "passed before", "passes"]
 WORST_FIRST: Final[tuple[State, ...]] = get_args(State)

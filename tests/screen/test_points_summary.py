@@ -6,10 +6,10 @@ import pytest
 from rich.console import Console
 
 from common.mistakes import BLOCKED, NO_PROMPT
-from labs.runner import failure_text, points_summary
 from labs.scoring.failure_headlines import headline, unimplemented_headline
 from labs.scoring.results import Attempt, Failure, failures_in_order, summarise
 from labs.scoring.server_errors import find_unimplemented, with_server_error
+from labs.screen import failure_text, points_summary
 from labs.traces.findings import Finding
 from tests import commands
 

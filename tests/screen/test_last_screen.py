@@ -11,11 +11,12 @@ from labs.catalogue.selection import select
 from labs.course import inherited_course
 from labs.runner import open_failures
 from labs.runner.code_versions import CodeVersions
-from labs.runner.last_screen import DETAILS_FILE, FinishedRun, LastScreen
+from labs.runner.finished_run import FinishedRun
 from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions as Options
-from labs.runner.parametrization import blank_attempts
+from labs.runner.parametrization import blank_attempt, cases_of
 from labs.scoring.results import Failure
+from labs.screen.last_screen import DETAILS_FILE, LastScreen
 from labs.support.paths import root
 from labs.traces.findings import Finding, UnwrittenCode
 
@@ -38,7 +39,7 @@ def show(tmp_path, monkeypatch):
 
     def show(target, fails=lambda _: False, failure=None, world="sim", **chosen):
         options, items = Options(course=COURSE, world=world, **chosen), select(COURSE, [target])
-        attempts = list(blank_attempts(options, items).values())
+        attempts = [blank_attempt(options, case) for case in cases_of(options, items, tmp_path)]
         for item, attempt in zip(items, attempts, strict=True):
             attempt.status, attempt.runs = "passed", 1
             if fails(item):
@@ -46,7 +47,9 @@ def show(tmp_path, monkeypatch):
                 parts = {"message": "wrong", "debug": "debug", **(failure or {})}
                 attempt.failure = Failure(seed=1, replay="./lab test …", folder=str(tmp_path), **parts)
         console = Console(file=io.StringIO(), width=80, height=24, force_terminal=True, color_system=None)
-        LastScreen(console, options, items, FinishedRun(tmp_path, attempts, 1.0, False), Record(options)).show()
+        record = Record(options)
+        changes = record.add_results((item, [attempt]) for item, attempt in zip(items, attempts, strict=True))
+        LastScreen(console, FinishedRun(options, items, tmp_path, attempts, 1.0, changes=changes), record).show()
         show.output = console.file.getvalue()
         rows = [line[at : at + 80] for line in show.output.splitlines() for at in range(0, len(line) or 1, 80)]
         return "\n".join(rows[-22:] if options.watched else rows[-23:])

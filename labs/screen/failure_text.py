@@ -9,9 +9,9 @@ from typing import Final, NamedTuple
 from rich.console import Console
 from rich.text import Text
 
-from labs.runner.screen_rows import Room
 from labs.scoring.failure_headlines import headline, without_traceback
 from labs.scoring.results import HINT_PREFIX, Attempt, Failure
+from labs.screen.screen_rows import Room
 from labs.support.paths import display_path, root
 
 INDENT: Final = "  "

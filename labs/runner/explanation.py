@@ -1,0 +1,151 @@
+"""Explain the first failure of a run: find a simpler run, add its story, write the report, and check lower services.
+
+An explanation only adds to a result. So the plain results are saved first, and an error or Ctrl-C costs only the steps
+that it hits.
+"""
+
+import dataclasses
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Any, Final
+
+from msgspec.structs import replace
+
+from labs.machine import machine_limits
+from labs.runner.finished_run import FinishedRun
+from labs.runner.lower_services import LowerServices
+from labs.runner.open_failures import Record
+from labs.runner.run_events import Explaining, Listener
+from labs.scoring.failure_headlines import headline
+from labs.scoring.results import ATTEMPTS_FILE, Failure
+from labs.story import attach_to_failure
+from labs.support import explanation_errors, jsonlines
+from labs.support.exit_status import BadUsage
+
+Simplifier = Callable[[str, Failure, Callable[[str], object]], Failure | None]
+"""Finds the simplest run in which a test fails, and returns its failure, or None if there is no such run.
+
+The arguments are the id of the test, its failure, and a function that shows the progress.
+"""
+MAX_QUICK_REPORT_BYTES: Final = 4 * 1024**2
+"""A report on traces of this many bytes takes about two seconds to write."""
+_EXPLAINING: Final = "explaining the failure"
+
+
+def explain(run: FinishedRun, record: Record, simplify: Simplifier | None, width: int, notify: Listener) -> FinishedRun:
+    """Return the run with its first failure explained, if it has one. A story is at most `width` characters wide."""
+    if not any(attempt.failure and attempt.failure.cause != "machine limit" for attempt in run.shown):
+        return run
+    explainer = _Explainer(run, record, notify)
+    with suppress(KeyboardInterrupt):
+        explainer.explain(simplify, width)
+    return explainer.result()
+
+
+class _Explainer:
+    """The steps of an explanation, and the run as far as they have come."""
+
+    def __init__(self, run: FinishedRun, record: Record, notify: Listener) -> None:
+        self._run = run
+        self._record = record
+        self._notify = notify
+        self._item = run.item_of(run.failed[0])
+        self._folder = Path(self._failure.folder)
+        """The folder of the failure's original run. A simpler run is in a subfolder."""
+
+    def explain(self, simplify: Simplifier | None, width: int) -> None:
+        """Do all steps. If Ctrl-C ends the search, explain the original run before `KeyboardInterrupt` is passed on."""
+        with suppress(OSError):  # for example, the disk is full. The results are still shown
+            self._run.save()
+        try:
+            try:
+                self._look_for_simpler_run(simplify)
+            finally:
+                self._add_story(width)
+        finally:  # even after Ctrl-C, a simpler run may have replaced the original one
+            with self._catching_errors():
+                jsonlines.write(self._run.folder / ATTEMPTS_FILE, self._run.finished)
+        self._notify(Explaining("writing the report"))
+        with self._catching_errors():
+            self._write_report()
+        with self._catching_errors():
+            self._check_lower_services()
+
+    def result(self) -> FinishedRun:
+        """Return the run with all that the steps have found."""
+        if (file := self._folder / explanation_errors.TRACEBACK_FILE).exists():
+            self._note(traceback_file=file)
+        return self._run
+
+    @property
+    def _failure(self) -> Failure:
+        failure = self._run.failed[0].failure
+        assert failure
+        return failure
+
+    def _replace_failure(self, failure: Failure) -> None:
+        first = self._run.failed[0]
+        attempts = [replace(each, failure=failure) if each is first else each for each in self._run.attempts]
+        self._run = dataclasses.replace(self._run, attempts=attempts)
+
+    def _note(self, **facts: Any) -> None:
+        self._run = dataclasses.replace(self._run, explanation=dataclasses.replace(self._run.explanation, **facts))
+
+    @contextmanager
+    def _catching_errors(self) -> Iterator[None]:
+        """Guard a step. If it raises an exception, the screen says so."""
+        with explanation_errors.saved_in(self._folder):
+            try:
+                yield
+            except Exception as error:
+                if not (limit := machine_limits.explain(error)):
+                    raise
+                self._note(reached_limit=limit)
+
+    def _look_for_simpler_run(self, simplify: Simplifier | None) -> None:
+        attempt, original = self._run.failed[0], self._failure
+        if not simplify or (attempt.world, attempt.status) != ("sim", "failed") or self._run.interrupted:
+            return
+
+        def show_progress(step: str) -> None:
+            self._notify(Explaining(step, is_search=True))
+
+        show_progress(_EXPLAINING)
+        with self._catching_errors():
+            if simpler := simplify(self._item.id, original, show_progress):
+                self._replace_failure(simpler)
+                is_replayed = simpler.episode != original.episode  # the replay command has the shrunk program
+                self._note(is_simplified=not is_replayed and headline(simpler.message) != headline(original.message))
+
+    def _add_story(self, width: int) -> None:
+        self._notify(Explaining(_EXPLAINING))
+        self._record.add_shown(self._item, self._run.failed[0])
+        with self._catching_errors():
+            self._replace_failure(attach_to_failure.explain(self._failure, self._run.options.course, width))
+
+    def _write_report(self) -> None:
+        """Write the report about the failures. Without `--out`, leave a large report to `lab show`."""
+        from labs.report.collect_results import run_of
+        from labs.report.show_command import REPORT_FILE, write
+
+        run = self._run
+        reported = run_of(run.folder.resolve(), run.result(), run.finished)
+        size = sum(test.trace.stat().st_size for test in reported.reported_tests if test.trace)
+        if size > MAX_QUICK_REPORT_BYTES and not run.options.out:
+            return
+        try:
+            write(run.folder / REPORT_FILE, reported)
+        except BadUsage as error:  # for example, the disk is full. The results are still shown
+            self._run = dataclasses.replace(run, problems=[*run.problems, str(error)])
+
+    def _check_lower_services(self) -> None:
+        """Find out whether the services below the one that has failed work."""
+        options, failure = self._run.options, self._failure
+        is_explained = failure.finding.server_error or failure.cause in ("not loaded", "not built", "crash")
+        if self._run.failed[0].status != "failed" or is_explained or options.is_grading:
+            return
+        lower = LowerServices(options, self._item, failure.finding, self._record)
+        if not self._run.interrupted:
+            lower.simulate_first_stages(lambda step: self._notify(Explaining(step)))
+        self._note(lower_failure=lower.failure(), lower_not_passed=lower.not_passed())
