@@ -28,6 +28,7 @@ from labs.runner.options import TestOptions
 from labs.simulation.errors import Runaway
 from labs.simulation.job import SimJob
 from labs.simulation.worker_pool import SimWorker
+from labs.support import compressed
 from labs.support.exit_status import BadUsage, interruptible
 from labs.support.paths import root
 from labs.support.text import pluralize, printable
@@ -77,7 +78,7 @@ def record(place: Path, course: Course) -> None:
 
 
 def _has_trace(place: Path) -> bool:
-    return place.is_file() or any(place.rglob(events.FILE))
+    return place.is_file() or bool(compressed.find(place, events.FILE))
 
 
 def _note(reason: str, replays: list[str]) -> str:

@@ -38,6 +38,7 @@ from labs.processes.taps import Tap
 from labs.support.files import remove_tree
 from labs.traces import saved_test_requests
 from labs.traces.events import Subject
+from labs.traces.history import HISTORY_FILE
 from labs.traces.message_shapes import loaded_shapes
 from labs.traces.recorder import Recorder
 
@@ -230,7 +231,7 @@ class ProcessCluster(Cluster):
         """Write the history into the run's folder. For a lab with its own check, also write the test's requests."""
         assert self.folder is not None
         if self.history or self.rules.check or even_if_empty:
-            self.history.write(self.folder / "history.jsonl")
+            self.history.write(self.folder / HISTORY_FILE)
         if self.rules.check:
             calls = saved_test_requests.as_text(self.package, self.history)
             (self.folder / saved_test_requests.FILE).write_text(calls, encoding="utf-8")

@@ -20,6 +20,7 @@ from labs.scoring.results import (
     read_attempts,
     summarise,
 )
+from labs.support import compressed
 from labs.support.exit_status import BadUsage
 from labs.traces import deferred, events
 from labs.traces.events import UnreadableTrace
@@ -85,7 +86,7 @@ def run_of(folder: Path, result: RunResult | None, attempts: list[Attempt]) -> R
     for reported in reported_tests:
         if reported.trace:
             shown_folders.update(reported.trace.parents)
-    files = (file for file in sorted(folder.rglob(events.FILE)) if file.parent not in shown_folders)
+    files = (file for file in compressed.find(folder, events.FILE) if file.parent not in shown_folders)
     return ReportedRun(folder.name, result, tests, reported_tests + [_of_trace(file, folder) for file in files])
 
 

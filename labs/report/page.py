@@ -22,7 +22,7 @@ from labs.report.sequence_diagram import Diagram, diagram_of
 from labs.scoring.failure_headlines import headline, unimplemented_headline
 from labs.scoring.server_errors import with_server_error
 from labs.story.build_story import Story, story_of
-from labs.support import explanation_errors
+from labs.support import compressed, explanation_errors
 from labs.support.html import render
 from labs.support.paths import HARNESS_FOLDER, command, display_path
 from labs.traces import events, state_table_builder
@@ -128,7 +128,7 @@ def sections_of(reported_tests: Iterable[ReportedTest], course: Course | None) -
     used_bytes = 0
     for number, reported in enumerate(reported_tests):
         section = Section(number, _name(reported), reported)
-        size = reported.trace.stat().st_size if reported.trace else 0
+        size = compressed.size(reported.trace) if reported.trace else 0
         limit = MAX_TOTAL_TRACE_BYTES if reported.failure else MAX_PASSED_TRACE_BYTES
         if reported.deferred:
             section.problem = "There is no diagram yet. If your code has not changed since this run, you can make one:"

@@ -14,6 +14,7 @@ from labs.report import saved_diagrams
 from labs.report.collect_results import ReportedRun, gather
 from labs.report.page import page_with, sections_of
 from labs.scoring.results import ATTEMPTS_FILE, RESULT_FILE
+from labs.support import compressed
 from labs.support.exit_status import EXIT_PASSED, BadUsage
 from labs.support.paths import display_path
 from labs.support.run_folders import find_run, locate
@@ -33,7 +34,7 @@ def show(run: str, opens: bool, course: Course | None = None, record: Callable[[
     run_path = named if is_file else find_run(run)  # a file, such as a trace, or a run's folder
     if record and deferred.folders_in(run_path):
         record(run_path)
-    report = run_path.with_suffix(".html") if run_path.is_file() else run_path.resolve() / REPORT_FILE
+    report = _report_beside(run_path) if run_path.is_file() else run_path.resolve() / REPORT_FILE
     if report == run_path:
         raise BadUsage(f"{run_path} is already a report. Open it in a browser")
     if not _is_up_to_date(report, run_path):
@@ -65,12 +66,16 @@ def write(file: Path, run: ReportedRun, course: Course | None = None) -> Path:
     return file
 
 
+def _report_beside(file: Path) -> Path:
+    return Path(str(file).removesuffix(compressed.SUFFIX)).with_suffix(".html")
+
+
 def _is_up_to_date(report: Path, run_path: Path) -> bool:
     """Whether the report exists and is newer than the results and traces that it shows."""
     if not report.is_file():
         return False
     sources = [run_path] if run_path.is_file() else [run_path / RESULT_FILE, run_path / ATTEMPTS_FILE]
-    sources += run_path.rglob(events.FILE)
+    sources += compressed.find(run_path, events.FILE)
     return all(not each.exists() or each.stat().st_mtime <= report.stat().st_mtime for each in sources)
 
 

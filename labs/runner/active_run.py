@@ -5,7 +5,7 @@ import signal
 import sys
 import threading
 from collections.abc import Generator, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import replace
 from itertools import chain
 from types import FrameType, TracebackType
@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Literal
 from labs.machine import available_resources, machine_limits
 from labs.processes import leftovers
 from labs.runner.attempts import attempt_of
+from labs.runner.kept_files import PassedFiles
 from labs.runner.one_test import Runner
 from labs.runner.options import TestOptions
 from labs.runner.parametrization import Case
@@ -51,6 +52,7 @@ class ActiveRun:
         self.sandbox = sandbox
         self.notify: Listener = ignore
         """Gets the events of this process. A forked worker replaces it, to send them to the main process."""
+        self._passed_files = PassedFiles()
         launcher = None
         if sandbox:
             from labs.sandbox.confined_launcher import ConfinedLauncher
@@ -111,7 +113,12 @@ class ActiveRun:
         self.run.make_folder()
         if self.sandbox:
             self.sandbox.note(self.run.folder)
-        return self.runner.run(case, self.notify)
+        attempt = self.runner.run(case, self.notify)
+        user_wants_the_files = self.options.record or not self.run.prunable
+        if attempt.status == "passed" and not user_wants_the_files:
+            with suppress(OSError):  # for example, the disk is full. The test has still passed
+                self._passed_files.add(case.folder)
+        return attempt
 
     def broken_attempt(self, case: Case, message: str, status: Literal["error", "inconclusive"] = "error") -> Attempt:
         """Return the result of a case for which `attempt` has not returned. `message` says why."""

@@ -20,7 +20,7 @@ from labs.runner.run_events import Explaining, Listener
 from labs.scoring.failure_headlines import headline
 from labs.scoring.results import ATTEMPTS_FILE, Failure
 from labs.story import attach_to_failure
-from labs.support import explanation_errors, jsonlines
+from labs.support import compressed, explanation_errors, jsonlines
 from labs.support.exit_status import BadUsage
 
 Simplifier = Callable[[str, Failure, Callable[[str], object]], Failure | None]
@@ -131,7 +131,7 @@ class _Explainer:
 
         run = self._run
         reported = run_of(run.folder.resolve(), run.result(), run.finished)
-        size = sum(test.trace.stat().st_size for test in reported.reported_tests if test.trace)
+        size = sum(compressed.size(test.trace) for test in reported.reported_tests if test.trace)
         if size > MAX_QUICK_REPORT_BYTES and not run.options.out:
             return
         try:

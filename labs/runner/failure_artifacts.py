@@ -11,7 +11,7 @@ from labs.go.simulated_program import GoProgram
 from labs.runner.failures import failure_of
 from labs.traces import events, saved_test_requests
 from labs.traces.events import Event, Header, RandomFault, RunVerdict
-from labs.traces.history import History
+from labs.traces.history import HISTORY_FILE, History
 
 
 def header_of(
@@ -69,6 +69,6 @@ def save_artifacts(item: GradedItem, outcome: Outcome, folder: Path, faults: Ite
 
 def save_history(outcome: Outcome, folder: Path) -> None:
     folder.mkdir(parents=True, exist_ok=True)
-    History(outcome.sim.operations).write(folder / "history.jsonl")
+    History(outcome.sim.operations).write(folder / HISTORY_FILE)
     if outcome.sim.calls:
         (folder / saved_test_requests.FILE).write_text(outcome.sim.calls, encoding="utf-8")

@@ -9,6 +9,7 @@ import msgspec
 
 from labs.scoring.pass_rate import Decision, Policy, RunCounts, interval, judge
 from labs.support import jsonlines
+from labs.support.run_pruning import ATTEMPTS_FILE as ATTEMPTS_FILE
 from labs.traces.findings import Cause as Cause
 from labs.traces.findings import Finding
 
@@ -20,8 +21,6 @@ Points = int | float
 
 RESULT_FILE: Final = "result.json"
 """The file in a run's folder with the `RunResult`. `--json` writes the same content."""
-ATTEMPTS_FILE: Final = "attempts.jsonl"
-"""The file in a run's folder with one `Attempt` per line. The line is added as soon as a test finishes."""
 FORMAT_VERSION: Final = 1
 """The version of the format of `RunResult`. Increase it when a field changes its meaning or is removed."""
 STATUSES_WORST_FIRST: Final[tuple[Status, ...]] = ("error", "failed", "inconclusive", "skipped", "passed")

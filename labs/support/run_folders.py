@@ -9,6 +9,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import NamedTuple
 
+from labs.support import compressed
 from labs.support.exit_status import BadUsage
 from labs.support.file_locks import lock, lock_file, open_lock
 from labs.support.paths import display_path, runs_folder
@@ -72,11 +73,14 @@ def _link_latest(run: Path) -> None:
 
 
 def locate(path: Path) -> Path:
-    """Return `path`, with the newest run in place of the link `latest` if that link is missing."""
+    """Return `path`, with the newest run in place of the link `latest` if that link is missing.
+
+    If the path names a file that has been compressed, return the compressed file.
+    """
     for link in (path, *path.parents):
         if link.name == LATEST_LINK and not link.exists() and (markers := list(link.parent.glob(f"*/{MARKER_FILE}"))):
-            return max(markers).parent / path.relative_to(link)
-    return path
+            return compressed.current(max(markers).parent / path.relative_to(link))
+    return compressed.current(path)
 
 
 def find_run(name: str) -> Path:

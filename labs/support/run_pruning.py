@@ -2,12 +2,13 @@
 
 If it is too large, files are deleted in this order, until the rest fits:
 
-1. Old runs without an open failure, the oldest first.
-2. In the other runs, the reports, which `lab show` can make again, and the folders of tests without an open failure.
-3. The large files of open failures, except the most important one. Their messages stay in the results of their run.
-4. The folders of these failures, and at last their runs. The record of open failures still has their seeds.
+1. The folders of passed tests, the oldest first. The newest run keeps them for now.
+2. Old runs without an open failure, the oldest first.
+3. In the other runs, the folders of tests without an open failure, and then the reports, which `lab show` makes again.
+4. The large files of open failures, except the most important one. Their messages stay in the results of their run.
+5. The folders of these failures, and at last their runs. The record of open failures still has their seeds.
 
-A run in progress is never touched, and it counts only in step 1. Folders that the user chose are ignored.
+A run in progress is never touched, and it counts only in steps 1 and 2. Folders that the user chose are ignored.
 """
 
 from collections.abc import Iterator
@@ -17,7 +18,7 @@ from typing import Final
 
 import msgspec
 
-from labs.support import file_locks
+from labs.support import file_locks, jsonlines
 from labs.support.disk_space import Usage, usage_of
 from labs.support.files import remove_tree
 
@@ -35,6 +36,8 @@ LATEST_LINK: Final = "latest"
 BUILDS_FOLDER: Final = ".builds"
 RECORDS_FOLDER: Final = ".verdicts"
 """The folder in `runs` with the records of open failures. They outlive the folders of their runs."""
+ATTEMPTS_FILE: Final = "attempts.jsonl"
+"""The file in a run's folder with one `Attempt` per line. The line is added as soon as a test finishes."""
 MARKER_FILE: Final = ".made-by-lab"
 """A file with this name marks a run folder that the user did not choose. Only such folders may be deleted.
 
@@ -47,6 +50,16 @@ class RecordedFolders(msgspec.Struct, kw_only=True):
 
     open_folders: list[str] = []
     """The folder of each open failure, relative to `runs`. The most important one is first."""
+
+
+class _Failure(msgspec.Struct):
+    folder: str
+
+
+class _Attempt(msgspec.Struct):
+    """The part of a line of `ATTEMPTS_FILE` that tells the folders of failures from those of passed tests."""
+
+    failure: _Failure | None = None
 
 
 def prune(folder: Path, finished: Path | None = None) -> None:
@@ -74,8 +87,18 @@ def prune(folder: Path, finished: Path | None = None) -> None:
     latest = folder / (folder / LATEST_LINK).resolve().name
     newest = finished or (latest if latest in usages else max(usages))
     needed = {newest, latest, *(_run_of(failure, folder) for failure in failures)}
+    for run in set(runs[MAX_KEPT_RUNS:]).intersection(usages) - needed:
+        _delete(run)
+        total -= usages.pop(run)
     for run in reversed(usages):
-        if run not in needed and (run in runs[MAX_KEPT_RUNS:] or not (total + in_progress).fits(MAX_USAGE)):
+        if run not in (newest, latest) and not (total + in_progress).fits(MAX_USAGE):
+            for test in _passed_tests(run, failures):
+                _delete(test)
+            total -= usages[run]
+            usages[run] = _measure(run)
+            total += usages[run]
+    for run in reversed(usages):
+        if run not in needed and not (total + in_progress).fits(MAX_USAGE):
             _delete(run)
             total -= usages[run]
     kept = [run for run in reversed(usages) if run in needed]
@@ -84,6 +107,19 @@ def prune(folder: Path, finished: Path | None = None) -> None:
             _trim(_dispensable(kept, failures, {newest, latest}), total)
         for run in kept:
             _measure(run)
+
+
+def _passed_tests(run: Path, open_failures: list[Path]) -> list[Path]:
+    """Return the folders of a run's passed tests. Return none if its results do not say, as after plain pytest."""
+    try:
+        attempts = jsonlines.read(run / ATTEMPTS_FILE, _Attempt)
+        recorded = [Path(attempt.failure.folder).parts for attempt in attempts if attempt.failure]
+        # The folder `runs` may have moved, so take each path only from the run's name on.
+        failures = [run.joinpath(*parts[parts.index(run.name) + 1 :]) for parts in recorded] + open_failures
+        tests = _tests_in(run, failures) if attempts else []
+    except (OSError, ValueError, msgspec.MsgspecError):
+        return []
+    return [test for test in tests if not any(failure.is_relative_to(test) for failure in failures)]
 
 
 def _trim(paths: Iterator[Path], total: Usage) -> None:
@@ -142,16 +178,17 @@ def _run_of(path: Path, folder: Path) -> Path:
 
 
 def _dispensable(runs: list[Path], failures: list[Path], newest: set[Path]) -> Iterator[Path]:
-    """Yield the files and folders of steps 2 to 4, in the order of their deletion. `runs` has the oldest first."""
+    """Yield the files and folders of steps 3 to 5, in the order of their deletion. `runs` has the oldest first."""
     tests = {run: _tests_in(run, failures) for run in runs}
     ranks: dict[Path, int] = {}  # for each folder with open failures, the position of the most important one
     for rank, failure in enumerate(failures):
         for place in (failure, *failure.parents):
             ranks.setdefault(place, rank)
     for run in runs:
-        yield from run.glob("*.html")
         closed = [test for test in tests[run] if test not in ranks]
         yield from sorted(closed, key=lambda test: usage_of(test).bytes, reverse=True)
+    for run in runs:
+        yield from run.glob("*.html")
     others = [test for run in runs for test in tests[run] if ranks.get(test, 0) > 0]
     others.sort(key=lambda test: ranks[test], reverse=True)
     for test in others:

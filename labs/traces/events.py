@@ -9,6 +9,7 @@ from typing import Any, Final, Literal, TypeVar
 
 import msgspec
 
+from labs.support import compressed
 from labs.support.gc_tuning import gc_disabled
 from labs.support.moved_names import add_old_names
 from labs.traces.kinds import KINDS, FailReason, KindInfo, Subkind
@@ -219,7 +220,7 @@ def append(path: Path, event: Event) -> None:
 @gc_disabled()
 def read(path: Path) -> tuple[Header, list[Event]]:
     """Return a saved trace. Raises `UnreadableTrace` and `OSError`."""
-    lines = path.read_bytes().splitlines()
+    lines = compressed.read(path).splitlines()
     if not lines:
         raise UnreadableTrace(f"{path} is not a trace: the file is empty")
     return _header(path, lines[0]), list(read_lines(path, lines[1:]))
@@ -227,7 +228,7 @@ def read(path: Path) -> tuple[Header, list[Event]]:
 
 def header_and_last_event(path: Path) -> tuple[Header, Event | None]:
     """Return the header and the last event of a saved trace. Raises `UnreadableTrace` and `OSError`."""
-    first, _, others = path.read_bytes().partition(b"\n")
+    first, _, others = compressed.read(path).partition(b"\n")
     header = _header(path, first)
     _, _, last = others.rstrip().rpartition(b"\n")
     if not last:

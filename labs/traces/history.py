@@ -7,8 +7,12 @@ from typing import Any, Final, Literal
 
 import msgspec
 
+from labs.support import compressed
+
 OperationKind = Literal["get", "put", "append", "cas", "txn", "swap"]
 
+HISTORY_FILE: Final = "history.jsonl"
+"""The name of the history in the folder of a test."""
 MAX_HISTORY_BYTES: Final = 16 * 1024**2
 """The greatest length of a saved history, in bytes. A wrong server could otherwise fill the disk with long values."""
 
@@ -146,4 +150,4 @@ class History:
     @classmethod
     def read(cls, path: Path) -> "History":
         """Return a saved history. Raises `msgspec.DecodeError`."""
-        return cls(msgspec.json.Decoder(Operation).decode_lines(path.read_bytes()))
+        return cls(msgspec.json.Decoder(Operation).decode_lines(compressed.read(path)))

@@ -5,14 +5,16 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
+from io import BufferedIOBase
 from pathlib import Path
-from typing import IO, Final, get_args
+from typing import Final, get_args
 
 import msgspec
 from rich.console import Console
 from rich.text import Text
 
 from labs.course import Course
+from labs.support import compressed
 from labs.support.exit_status import EXIT_PASSED, BadUsage, redirect_to_devnull
 from labs.support.paths import display_path, runs_folder
 from labs.support.run_folders import locate
@@ -101,7 +103,7 @@ def _files(place: str) -> list[Path]:
         path = locate(runs_folder() / place)
     if not path.exists():
         raise BadUsage(f"there is no {place}. Name a trace, a folder, or a run in {display_path(runs_folder())}.")
-    files = sorted(path.resolve().rglob(FILE)) if path.is_dir() else [path]
+    files = compressed.find(path.resolve(), FILE) if path.is_dir() else [path]
     files = sorted([*files, *(folder / FILE for folder in deferred.folders_in(path))])
     if not files:
         raise BadUsage(f"there is no {FILE} in {display_path(path)}")
@@ -160,7 +162,7 @@ def _list(console: Console, files: list[Path]) -> None:
 def _verdict(file: Path) -> str:
     if not file.exists():
         return "failed (not traced yet)"
-    _, _, last = file.read_bytes().rstrip(b"\n").rpartition(b"\n")
+    _, _, last = compressed.read(file).rstrip(b"\n").rpartition(b"\n")
     with suppress(msgspec.DecodeError):
         event = msgspec.json.decode(last, type=Event)
         if event.kind == "verdict":
@@ -211,7 +213,7 @@ def _number(event: Event) -> str:
 def _followed(file: Path, options: TraceOptions) -> Iterator[Event]:
     """Yield the events of a trace as they are written, until its verdict."""
     selector = EventSelector(options.conditions)
-    with file.open("rb") as lines:
+    with compressed.reading(file) as lines:
         next(_growing_lines(lines))  # skip the header
         for event in with_field_names(read_lines(file, _growing_lines(lines)), options.course):
             selector.learn(event)
@@ -221,7 +223,7 @@ def _followed(file: Path, options: TraceOptions) -> Iterator[Event]:
                 return
 
 
-def _growing_lines(lines: IO[bytes]) -> Iterator[bytes]:
+def _growing_lines(lines: BufferedIOBase) -> Iterator[bytes]:
     """Yield the lines of a file, and wait for new ones at its end."""
     rest = b""
     while True:

@@ -6,7 +6,7 @@ import os
 import msgspec
 import pytest
 
-from labs.support import run_pruning
+from labs.support import jsonlines, run_pruning
 from labs.support.disk_space import Usage, usage_of
 from labs.support.run_folders import Run
 from labs.support.run_pruning import MARKER_FILE, MAX_KEPT_RUNS, MAX_USAGE, RecordedFolders, prune
@@ -64,6 +64,16 @@ def test_old_runs_are_deleted_until_the_rest_fits_beside_the_builds(tmp_path):
     fill(tmp_path / ".builds/1/server", 500)  # it counts only with its share
     prune(tmp_path)
     assert existing(*runs) == runs[3:]
+
+
+def test_the_files_of_passed_tests_go_before_the_report_of_an_older_run(tmp_path):
+    demo, old, new = make_runs(tmp_path, 3)
+    report, failed = fill(demo / "report.html", 1), fill(old / "paxos/test_b/7/trace.jsonl", 10)
+    passed = [fill(run / "paxos/test_a/history.jsonl", 60) for run in (old, new)]
+    moved = f"/elsewhere/{failed.parent.relative_to(tmp_path)}"
+    jsonlines.write(old / "attempts.jsonl", [{"failure": None}, {"failure": {"folder": moved}}])
+    prune(tmp_path)
+    assert existing(report, failed, *passed) == [report, failed, passed[1]]
 
 
 def test_small_files_count_with_their_number(tmp_path, monkeypatch):

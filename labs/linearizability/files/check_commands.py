@@ -19,12 +19,13 @@ from labs.linearizability.files.detect_format import load
 from labs.linearizability.files.file_result import VERSION, FileResult, verdict_fields
 from labs.linearizability.files.parsed_history import MAX_FILE_BYTES, BadLine, RecordedHistory
 from labs.linearizability.non_string_values import strip_marks
+from labs.support import compressed
 from labs.support.exit_status import EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_PASSED, BadUsage
 from labs.support.gc_tuning import gc_disabled
 from labs.support.paths import display_path
 from labs.support.text import pluralize, printable_line
 from labs.traces import saved_test_requests
-from labs.traces.history import Operation
+from labs.traces.history import HISTORY_FILE, Operation
 
 SLOW_NOTICE_SECONDS: Final = 10.0
 """Seconds after which the user is told why a search takes long."""
@@ -33,8 +34,6 @@ STILL_CHECKING_MESSAGE: Final = (
     " try. Press Ctrl-C to stop, or use --steps N to give up after N steps"
 )
 STILL_EXPLAINING_MESSAGE: Final = "still looking for an explanation. Press Ctrl-C to stop, or use --verdict-only"
-HISTORY_FILE: Final = "history.jsonl"
-"""The name of a saved history, in the folder of its test or seed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -142,7 +141,8 @@ def recheck_run(course: Course, run: str, json: bool, steps: int | None) -> int:
     from labs.support.run_folders import find_run
 
     folder = find_run(run)
-    files = sorted(file for file in folder.resolve().rglob(HISTORY_FILE) if file.stat().st_size or _has_own_check(file))
+    saved = compressed.find(folder.resolve(), HISTORY_FILE)
+    files = [file for file in saved if file.stat().st_size or _has_own_check(file)]
     if not files:
         raise BadUsage(
             f"there is no {HISTORY_FILE} in {display_path(folder)}: none of its tests used a clerk, "
@@ -220,11 +220,11 @@ def _status(verdicts: Sequence[Verdict]) -> int:
 
 def _load(file: Path) -> RecordedHistory:
     try:
-        if file.stat().st_size > MAX_FILE_BYTES:
+        if compressed.size(file) > MAX_FILE_BYTES:
             raise BadUsage(
                 f"{file} is too large: the limit is {MAX_FILE_BYTES // 1024**3} GiB. Split the history by key"
             )
-        recording = load(file.read_bytes())
+        recording = load(compressed.read(file))
     except OSError as error:
         raise BadUsage(f"cannot read {file}: {error.strerror}") from None
     except BadLine as error:
