@@ -27,6 +27,7 @@ _ARGUMENTS: Final = (
     *("-p", "no:unraisableexception"),  # it would swallow a Ctrl-C that hits a destructor (see `__main__`)
     *("-p", "no:logging"),  # it would keep each logged error in memory, with the messages that caused it
 )
+_JUNIT_VARIABLE: Final = "LAB_JUNIT"
 
 
 def run_cases(run: ActiveRun, cases: Sequence[Case], dispatcher: Dispatcher | None) -> None:
@@ -76,11 +77,14 @@ class _LabTestPlugin:
         self._config = config
         config.stash[RUN_KEY] = self._run
         config.option.maxfail = int(options.first)
-        config.option.xmlpath = options.junit and str(options.junit.absolute())
+        if options.junit:  # pytest expands variables in this path, but only once. So a folder may be called `$HOME`
+            os.environ[_JUNIT_VARIABLE] = str(options.junit.absolute())
+            config.option.xmlpath = f"${_JUNIT_VARIABLE}"
 
     @pytest.hookimpl(specname="pytest_configure", trylast=True)
-    def pytest_remove_terminal(self, config: pytest.Config) -> None:
-        """Print nothing."""
+    def pytest_finish_configuration(self, config: pytest.Config) -> None:
+        """Remove the variable that pytest has now read, and pytest's own output."""
+        os.environ.pop(_JUNIT_VARIABLE, None)
         config.pluginmanager.unregister(name="terminalreporter")
 
     def pytest_collection(self, session: pytest.Session) -> bool:

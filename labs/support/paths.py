@@ -94,4 +94,6 @@ def command() -> str:
 def display_path(path: Path) -> str:
     """Return a path relative to the current folder, or unchanged if it is outside of it."""
     shorter = os.path.relpath(path)
+    if shorter.startswith("-"):  # in a command, it would be taken for an option
+        return f"./{shorter}"
     return str(path) if shorter.startswith("..") else shorter

@@ -112,7 +112,7 @@ class TestProcess:
             return None
         if all(test.cause in ("not loaded", "not built") for test in tests):
             return None
-        failed = {test.id.partition("[")[0] for test in failures_in_order(tests)}
+        failed = {test.id.removesuffix("[sim]").removesuffix("[process]") for test in failures_in_order(tests)}
         return failed | (failing_tests(self._options) & self._tests.keys())
 
     def record_hidden_passes(self) -> None:
