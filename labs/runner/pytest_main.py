@@ -103,7 +103,7 @@ class _LabTestPlugin:
         cases = self._cases_of_test.get((collector.path, name), [])
         for case in cases:
             with_variant = name + case.id.removeprefix(case.item.id)
-            self._items[case.id] = pytest.Function.from_parent(collector, name=with_variant, originalname=name)
+            self._items[case.id] = pytest.Function.from_parent(collector, name=with_variant, callobj=obj)
             self._items[case.id].stash[CASE_KEY] = case
         return [self._items[case.id] for case in cases]
 
