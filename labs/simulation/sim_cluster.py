@@ -195,8 +195,11 @@ class SimCluster(Cluster):
 
     async def _run_role(self, process: SimProcess, role: str, arguments: dict[str, Any]) -> None:
         """Start the code of a server. Wait until it serves or has ended."""
-        coroutine = process.context.run(self._roles[role], process.host, **arguments)
-        main = process.run(coroutine)
+        try:
+            main = process.run(process.context.run(self._roles[role], process.host, **arguments))
+        except Exception as error:  # the role is a plain function
+            process.crash(error)
+            return
         await asyncio.wait([main, process.serving], return_when=asyncio.FIRST_COMPLETED)
 
     async def kill(self, name: str) -> None:
