@@ -2,6 +2,7 @@
 
 import os
 import queue
+import re
 import shutil
 import signal
 import subprocess
@@ -21,8 +22,9 @@ from labs.catalogue.selection import select
 from labs.course import inherited_course
 from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions as Options
+from labs.watch import watch_children
 from labs.watch.watch_files import WatchedFiles, syntax_errors
-from labs.watch.watch_plan import Stage, neighbour, plan
+from labs.watch.watch_plan import Stage, WatchRun, neighbour, plan
 from tests.commands import LIMIT, ROOT
 from tests.marked import MARK, marked
 from tests.watch.watched_submission import core_of, write_mistake
@@ -323,3 +325,35 @@ def test_nothing_is_left_of_a_watch_that_is_killed(mine: Path) -> None:
         while others := watching.others():
             assert time.monotonic() < deadline, others
             time.sleep(0.05)
+
+
+@pytest.mark.slow
+def test_the_tests_that_a_save_has_fixed_are_counted_over_all_its_runs(mine: Path) -> None:
+    """A save starts a run of the current stage. If that passes, a run of all tests follows."""
+    roles = mine / "lab1_pbservice/roles.py"
+    right = roles.read_text()
+    roles.write_text(right + 'ROLES["viewserver"] = lambda host: 1 / 0\n')
+    keyword = "first_primary or first_backup or backup_takes_over or waits_for_ack"
+    with Watching("viewservice", "-k", keyword, "--world", "sim", "--seed", 1, "--submission", mine) as watching:
+        watching.until("4 failed")
+        watching.until("Watching for changes")
+        roles.write_text(right)
+        read = "".join(watching.until("Watching for changes"))
+        assert "3 passed, 1 failed" in read
+        assert re.findall(r"Since the last run: (\d+) fixed", read)[-1] == "3"
+        watching.end()
+
+
+@pytest.mark.slow
+def test_the_failure_of_a_test_below_brackets_is_known(mine: Path) -> None:
+    file = mine / "cs[491]/test_own.py"
+    file.parent.mkdir()
+    file.write_text(OWN_HEAD + OWN_TEST.format("first") + "    assert not cluster\n")
+    options = Options((str(file),), course=inherited_course(), submission=mine, world="both", seed=1, workers=0)
+    (test,) = select(options.course, options.targets)
+    child = watch_children.TestProcess(options, WatchRun([test], is_shown=False), mine)
+    deadline = time.monotonic() + LIMIT
+    while not child.is_over():
+        assert time.monotonic() < deadline
+        time.sleep(0.05)
+    assert child.failed_tests() == {test.id}
