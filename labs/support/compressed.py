@@ -40,7 +40,8 @@ def find(folder: Path, name: str) -> list[Path]:
 
 @contextmanager
 def reading(file: Path) -> Iterator[BufferedIOBase]:
-    """Open a file for reading its content. Raises `OSError`."""
+    """Open a file, or else its compressed form, for reading its content. Raises `OSError`."""
+    file = current(file)
     try:
         with gzip.open(file) if file.suffix == SUFFIX else file.open("rb") as stream:
             yield stream

@@ -29,7 +29,7 @@ def test_all_but_the_first_passed_tests_are_compressed_without_loss(tmp_path):
     assert (first / "trace.jsonl").read_bytes() == LINES
     assert usage_of(second).bytes < usage_of(first).bytes / 20
     for name in ("trace.jsonl", "2/history.jsonl"):
-        assert compressed.read(compressed.current(second / name)) == LINES
+        assert compressed.read(second / name) == LINES
     with tarfile.open(second / "logs.tar.gz") as logs:
         assert logs.extractfile("logs/kv-1.log").read() == LINES
 
