@@ -1,7 +1,7 @@
 """The result of one run of a test, in either world.
 
 A run returns an `Outcome`, and nothing changes it afterwards. Failures, points and screens are computed from outcomes.
-So a new fact about a run is a field here, which `outcome_of` reads from the cluster.
+So a new fact about a run is a field here. `outcome_of` reads it from the cluster, and `summed_up` totals it.
 """
 
 from collections.abc import Sequence
@@ -74,7 +74,8 @@ class ProcessDetails(msgspec.Struct, frozen=True, omit_defaults=True):
 class Outcome(msgspec.Struct, frozen=True, omit_defaults=True):
     """The result of a test with one seed.
 
-    That is usually one run. The episodes of a sweep, and the tries on a busy machine, are `summed_up` in one outcome.
+    That is usually one run. The episodes of a sweep are `summed_up` in one outcome. Of several tries on a busy
+    machine, the last one counts.
     """
 
     seed: int
