@@ -11,6 +11,8 @@ from itertools import chain
 from types import FrameType, TracebackType
 from typing import TYPE_CHECKING, Literal
 
+from msgspec import structs
+
 from labs.machine import available_resources, machine_limits
 from labs.processes import leftovers
 from labs.runner.attempts import attempt_of
@@ -125,7 +127,8 @@ class ActiveRun:
         outcome = case.without_run(status, message)
         if limit := machine_limits.explain(message):
             outcome = blamed_on_limit(outcome, limit)
-        return attempt_of(case, self.options, [outcome])
+        attempt = attempt_of(case, self.options, [outcome])
+        return structs.replace(attempt, runs=attempt.undecided, failed_seeds=[])  # no seed is known to fail
 
     def close(self) -> None:
         """Stop the fork servers and the simulation."""

@@ -110,6 +110,7 @@ def test_the_death_of_a_worker_affects_only_the_test_that_it_ran(
     assert "left behind" not in said
     found = json.loads((run.out / "result.json").read_text())
     assert sorted(test["status"] for test in found["tests"]) == [status, "passed"]
+    assert not any(test["failed_seeds"] for test in found["tests"])
     (survivor,) = (test for test in found["tests"] if test["status"] == "passed")
     assert found["points"] == survivor["max_points"] > 0
     assert found["max_points"] == sum(test["max_points"] for test in found["tests"]) > found["points"]
