@@ -14,16 +14,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
-from labs.building import (
-    LOCALE,
-    Build,
-    BuildFailed,
-    NotBuilt,
-    ProgressCallback,
-    ensure_built,
-    ignore_progress,
-    source_copy,
-)
+from labs.building import source_copy
+from labs.building.build_definition import LOCALE, Build, BuildFailed, NotBuilt
+from labs.building.run_build import ProgressCallback, ensure_built, ignore_progress
 from labs.course.submission import SubmissionCommand
 from labs.go import go_submission, installation, stdlib_overlay
 from labs.go.go_build import BUILD_ENVIRONMENT, BUILD_TAGS, OVERLAY_FOLDER, SERVER_COMMAND

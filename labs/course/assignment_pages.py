@@ -7,9 +7,10 @@ from typing import Any, Final
 
 import msgspec
 
-from labs.course import Course, assignment_passages, editions
+from labs.course import assignment_passages, editions
 from labs.course.assignment_passages import Replacement
 from labs.course.conditions import holds
+from labs.course.course_model import Course
 from labs.course.manifest import Lab, read_toml
 from labs.support.files import glob_files
 

@@ -10,7 +10,8 @@ from typing import Final
 
 import msgspec
 
-from labs.course import COURSE_FILE, Course
+from labs.course.course_model import Course
+from labs.course.course_settings import COURSE_FILE
 from labs.course.manifest import ParameterValue
 from labs.course.submission import default_submission
 from labs.support import paths

@@ -11,7 +11,7 @@ A condition is an expression in Python, such as `not B12 and shards == 16`. It c
 from collections.abc import Mapping
 from typing import Any
 
-from labs.course import RULE_ID, Course
+from labs.course.course_model import RULE_ID, Course
 from labs.course.manifest import Lab, suggestion
 
 

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from labs.course import Course
+from labs.course.course_model import Course
 from labs.course.manifest import Lab, manifest_path
 from labs.course.mistakes import Edit, read_table, tables
 from labs.support.exit_status import BadUsage

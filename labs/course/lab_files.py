@@ -13,8 +13,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from labs.course import Course, given_files
+from labs.course import given_files
 from labs.course.choices import CHOICES_FILE
+from labs.course.course_model import Course
 from labs.course.given_files import FileMap, files_in
 from labs.course.submission import CONFIG_FILE, SubmissionCommand, code_folder, commands, has_python, packages
 from labs.go import go_submission

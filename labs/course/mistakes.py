@@ -8,7 +8,7 @@ from pathlib import Path
 from textwrap import dedent, indent
 from typing import Any, Literal, NamedTuple
 
-from labs.course import Course
+from labs.course.course_model import Course
 from labs.support.exit_status import BadUsage
 from labs.support.files import glob_files
 from labs.support.moved_names import add_old_names

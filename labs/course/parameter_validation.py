@@ -5,7 +5,8 @@ Every problem is only a warning, because a hidden test or a lab of an earlier re
 
 from collections.abc import Iterator
 
-from labs.course import Course, built_in_labs
+from labs.course.built_in import built_in_labs
+from labs.course.course_model import Course
 from labs.course.manifest import MANIFEST_FILE, ParameterValue, suggestion
 from labs.support import paths
 

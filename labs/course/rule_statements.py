@@ -4,8 +4,8 @@ import re
 from functools import cache
 from typing import Final
 
-from labs.course import Course
 from labs.course.assignment_pages import official_texts
+from labs.course.course_model import Course
 from labs.course.manifest import Lab
 
 MAX_STATEMENT_LENGTH: Final = 140

@@ -12,7 +12,7 @@ from typing import Final
 from common.exception_text import traceback_text
 from common.snapshot import CodeLine
 from common.wire import encodable
-from labs.course import built_in_labs
+from labs.course.built_in import built_in_labs
 
 _ROOT: Final = str(Path(__file__).parents[2]) + os.sep
 

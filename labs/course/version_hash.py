@@ -3,7 +3,8 @@
 import hashlib
 from functools import cache
 
-from labs.course import Course, editions, helper_imports
+from labs.course import editions, helper_imports
+from labs.course.course_model import Course
 from labs.support.files import all_files, glob_files
 from labs.support.paths import HARNESS_FOLDER, lab_folders, packages_folder
 from labs.update.release import TEXT_SUFFIXES

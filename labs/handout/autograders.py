@@ -16,7 +16,8 @@ import click
 from labs.catalogue.selection import select
 from labs.course import Course
 from labs.grade.ledger.points_scale import hidden_files
-from labs.handout import HERE, build, fill_template
+from labs.handout.student_repository import build
+from labs.handout.templates import HERE, fill_template
 from labs.starter import Language
 from labs.support.exit_status import BadUsage
 from labs.support.files import all_files, glob_files

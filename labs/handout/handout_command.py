@@ -7,9 +7,10 @@ import msgspec
 
 from labs.course import Course
 from labs.course.manifest import MANIFEST_FILE
-from labs.handout import autograders, given_code, handout, saved_options
+from labs.handout import autograders, saved_options
 from labs.handout.publishing import check_folder, work_in
 from labs.handout.saved_options import HandoutOptions
+from labs.handout.student_repository import given_code, handout
 from labs.starter import Language, default_language
 from labs.support.exit_status import EXIT_INCONCLUSIVE, EXIT_PASSED, BadUsage
 from labs.update.install import print_names

@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 from labs.course import built_in_labs
-from labs.handout import HERE, fill_template
+from labs.handout.templates import HERE, fill_template
 from labs.support.exit_status import BadUsage
 from labs.support.files import glob_files, is_empty
 

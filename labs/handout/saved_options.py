@@ -20,7 +20,7 @@ from labs.course import (
     read_course,
 )
 from labs.course.manifest import MANIFEST_FILE, read_lab, read_toml
-from labs.handout import WORKFLOW_FILE
+from labs.handout.student_repository import WORKFLOW_FILE
 from labs.starter import Language
 from labs.support import paths
 from labs.support.exit_status import BadUsage

@@ -7,11 +7,11 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from labs import starter
 from labs.course import Course, lab_switch
 from labs.course.manifest import Lab
 from labs.course.submission import has_python
 from labs.starter.official_files import describe_changes
+from labs.starter.submission_skeleton import outdated_skeleton
 from labs.support.exit_status import BadUsage
 from labs.support.files import all_files
 from labs.support.paths import command, root
@@ -36,7 +36,7 @@ def _notices(course: Course, targets: Sequence[str], mine: Path | None) -> Itera
     if conflicted := conflicted_files(root()):
         yield f"Warning: git has left a conflict in {min(conflicted)}. Run: {command()} update"
     for lab in _labs(course, targets):
-        if not lab_switch.is_off(mine / lab.package) and starter.outdated_skeleton(course, lab, mine):
+        if not lab_switch.is_off(mine / lab.package) and outdated_skeleton(course, lab, mine):
             renew = f"{command()} new {lab.name} {shlex.quote(str(mine))}"
             yield f"{lab.name} has a newer skeleton. Unless your partner has begun it, run: {renew}"
         for lower in course.used_labs(lab.package)[1:]:

@@ -1,9 +1,9 @@
 import pytest
 
-from labs import building
+from labs.building import run_build
 
 
 @pytest.fixture(autouse=True)
 def folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(building, "runs_folder", lambda: tmp_path / "runs")
+    monkeypatch.setattr(run_build, "runs_folder", lambda: tmp_path / "runs")

@@ -29,9 +29,8 @@ from common.protocol import (
     Value,
     shard_of,
 )
-from labs import building
 from labs.archives.pack import pack
-from labs.building import BuildFailed, build_submission
+from labs.building import BuildFailed, build_submission, run_build
 from labs.cluster import hang_report, log_warnings
 from labs.course import read_course
 from labs.course.submission import commands
@@ -299,7 +298,7 @@ async def test_a_race_ends_the_server(tmp_path):
 
 @pytest.mark.slow
 def test_a_packed_lab_has_all_its_packages_and_no_others(mine, tmp_path, monkeypatch):
-    monkeypatch.setattr(building, "runs_folder", lambda: tmp_path / "runs")
+    monkeypatch.setattr(run_build, "runs_folder", lambda: tmp_path / "runs")
     assert pack(COURSE, "lab2", mine, tmp_path / "lab2.zip") == 0
     with zipfile.ZipFile(tmp_path / "lab2.zip") as archive:
         assert {name.partition("/")[0] for name in archive.namelist()} == {"go.mod", "paxos", "paxosrsm", "kvpaxos"}

@@ -12,8 +12,8 @@ import psutil
 import pytest
 
 from common.protocol import GetView, Ping
-from labs import building, doctor
-from labs.building import BuildFailed, NotBuilt
+from labs import doctor
+from labs.building import BuildFailed, NotBuilt, run_build
 from labs.building.go_simulation_build import build_for_simulation, toolchain
 from labs.cluster.choices import LOCK_PREFIX
 from labs.course import read_course
@@ -403,7 +403,7 @@ def test_a_go_that_does_not_fit_is_refused(monkeypatch, builds, edit, why):
 
 
 def test_the_doctor_tries_the_simulation_and_shows_progress(monkeypatch, version):
-    monkeypatch.setattr(building, "PROGRESS_INTERVAL", 0.05)
+    monkeypatch.setattr(run_build, "PROGRESS_INTERVAL", 0.05)
     lines = []
     (finding,) = doctor._go_simulation(lines.append)
     assert finding.ok

@@ -297,7 +297,8 @@ def test_each_of_several_files_gets_its_verdict(tmp_path, capsys):
 def test_the_verdict_is_printed_before_the_explanation_is_sought(tmp_path, capsys, monkeypatch):
     printed = []
     monkeypatch.setattr(
-        "labs.linearizability.explain", lambda *given, **_: printed.append(capsys.readouterr().out) or explain(*given)
+        "labs.linearizability.check_history.explain",
+        lambda *given, **_: printed.append(capsys.readouterr().out) or explain(*given),
     )
     judge(tmp_path, in_turn(put(1), get(2)))
     assert "not linearizable" in printed[0]

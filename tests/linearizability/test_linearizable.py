@@ -183,7 +183,7 @@ def test_a_full_disk_is_reported_in_one_line(tmp_path: Path, unbuffered: str) ->
 
 
 def test_the_verdict_alone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delattr("labs.linearizability.explain")
+    monkeypatch.delattr("labs.linearizability.check_history.explain")
     result = judge(tmp_path, PUT, STALE, options=("--verdict-only",))
     assert (status(result), len(result.output.splitlines())) == (1, 1)
     found = json.loads(judge(tmp_path, PUT, STALE, options=("--verdict-only", "--json")).output)
@@ -205,7 +205,7 @@ def test_lack_of_memory_is_no_verdict_and_the_next_file_gets_one(tmp_path: Path)
 @pytest.mark.slow
 def test_neither_a_crash_nor_a_closed_pipe_has_the_status_of_a_wrong_history(tmp_path: Path) -> None:
     (tmp_path / "history").write_text(PUT)
-    crashing = "import labs.linearizability as it, labs.__main__; it.decide = None; labs.__main__.main()"
+    crashing = "import labs.linearizability.check_history as it, labs.__main__; it.decide = None; labs.__main__.main()"
     reader, writer = os.pipe()
     os.close(reader)
     for start, expected in ((["-c", crashing], (2, True)), (["-m", "labs"], (141, False))):
@@ -231,7 +231,7 @@ def test_a_long_search_is_announced(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 
     monkeypatch.setattr(check_commands, "SLOW_NOTICE_SECONDS", 0.0)
     monkeypatch.setattr(check_commands, "say", lambda _: said.set())
-    monkeypatch.setattr("labs.linearizability.decide", decide)
+    monkeypatch.setattr("labs.linearizability.check_history.decide", decide)
     assert status(judge(tmp_path, PUT)) == 0
 
 

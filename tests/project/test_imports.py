@@ -93,7 +93,7 @@ def test_only_the_start_of_a_process_reads_the_course_from_the_environment() -> 
     users = [file for file in files("labs/**/*.py") if "inherited_course()" in file.read_text()]
     assert {file.relative_to(ROOT).as_posix() for file in users} == {
         "labs/cli/subcommands.py",
-        "labs/course/__init__.py",
+        "labs/course/course_loading.py",
         "labs/grade/running/dask_cluster.py",
         "labs/mistakes/demo.py",
         "labs/mistakes/detection_rates.py",

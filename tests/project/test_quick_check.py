@@ -7,8 +7,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from labs import cli, dev_commands
-from labs.dev_commands import selection
+from labs import cli
+from labs.dev_commands import project_check, selection
 from labs.support.exit_status import BadUsage
 from tests import commands
 from tests.commands import ROOT, python
@@ -37,8 +37,8 @@ def check(tmp_path, monkeypatch):
     The pretended pytest selects one test in each file, except in the folder `dropped`. The tool `failing` fails.
     """
     monkeypatch.chdir(ROOT)
-    monkeypatch.setattr(dev_commands, "JUNIT_FILE", str(tmp_path / "tests.xml"))
-    monkeypatch.setattr(dev_commands, "_install", lambda *_: None)
+    monkeypatch.setattr(project_check, "JUNIT_FILE", str(tmp_path / "tests.xml"))
+    monkeypatch.setattr(project_check, "_install", lambda *_: None)
     monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)  # the check removes it, and this puts it back
 
     def run(*words, dropped="", failing=""):
@@ -51,7 +51,7 @@ def check(tmp_path, monkeypatch):
             (tmp_path / "tests.xml").write_text(f"<testsuites><testsuite>{cases}</testsuite></testsuites>")
             return nullcontext(Mock(wait=lambda: int(command[0] == failing)))
 
-        monkeypatch.setattr(dev_commands, "_start", start)
+        monkeypatch.setattr(project_check, "_start", start)
         return cli.lab.main(["check", *words], standalone_mode=False), started
 
     return run

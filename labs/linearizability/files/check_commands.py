@@ -13,7 +13,7 @@ from typing import Any, Final
 import msgspec
 
 from labs.course import Course
-from labs.linearizability import Verdict, check, check_lazily, legal_prefix
+from labs.linearizability.check_history import Verdict, check, check_lazily, legal_prefix
 from labs.linearizability.files import initial_values
 from labs.linearizability.files.detect_format import load
 from labs.linearizability.files.file_result import VERSION, FileResult, verdict_fields

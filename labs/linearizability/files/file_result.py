@@ -7,7 +7,7 @@ from typing import Any, Final
 
 import msgspec
 
-from labs.linearizability import Verdict, has_transactions
+from labs.linearizability.check_history import Verdict, has_transactions
 from labs.linearizability.files.initial_values import Guess
 from labs.linearizability.files.parsed_history import RecordedHistory
 from labs.linearizability.non_string_values import is_list, shown, strip_marks, to_json_value

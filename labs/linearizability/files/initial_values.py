@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Final, NamedTuple
 
-from labs.linearizability import check_lazily
+from labs.linearizability.check_history import check_lazily
 from labs.linearizability.files import edn
 from labs.linearizability.files.parsed_history import BadLine
 from labs.linearizability.keys.unique_writes import return_time

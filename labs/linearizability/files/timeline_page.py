@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from labs.linearizability import Verdict, has_transactions
+from labs.linearizability.check_history import Verdict, has_transactions
 from labs.linearizability.keys.unique_writes import return_time
 from labs.linearizability.non_string_values import contrast, shown, strip_marks
 from labs.linearizability.operation_text import answer_of, describe, describe_with_answer, time_text
