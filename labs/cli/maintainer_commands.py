@@ -28,21 +28,23 @@ def manual(out: Path | None, opens: bool) -> int:
 @click.option("-n", "workers", type=click.IntRange(min=0), help="Tests to run in parallel.  [default: by the cores]")
 @click.option("--seeds", type=click.IntRange(min=1), default=1, show_default=True, help="Seeds for each graded test.")
 @click.option("--full", is_flag=True, help="Also run the slow tests, as CI does.")
+@click.option("--no-guards", is_flag=True, help="Run only the paths' own tests.")
 @click.option("--quick", is_flag=True, hidden=True)  # the default
-def check(paths: tuple[Path, ...], workers: int | None, seeds: int, full: bool, quick: bool) -> int:
+def check(paths: tuple[Path, ...], workers: int | None, seeds: int, full: bool, no_guards: bool, quick: bool) -> int:
     """Check this project: lint, types and tests.
 
     \b
-    lab check labs/story              only the tests of this package, which are in tests/story
+    lab check labs/story              the tests in tests/story, and the guards of this package
     lab check common tests/cluster    several packages, folders or files
     lab check                         the tests of all packages
 
-    Lint and types always cover the whole project. Without --full, the long studies are left out. Of the tests that
-    start commands, real servers or a browser, one runs for each command.
+    Lint and types always cover the whole project. A guard is a test in another folder that checks the files in PATH.
+    Without --full, the long studies are left out. Of the tests that start commands, real servers or a browser, one runs
+    for each command.
     """
     from labs import dev_commands
 
-    return dev_commands.run(workers, seeds, quick or not full, paths)
+    return dev_commands.run(workers, seeds, quick or not full, paths, with_guards=not no_guards)
 
 
 @lab.command(short_help="Find changes of the reference that no test notices.", has_course=False)

@@ -15,6 +15,7 @@ from labs.dev_commands.dev_tools import _install, _prepare, _start
 from labs.machine import available_resources
 from labs.support.exit_status import EXIT_FAILED, EXIT_PASSED
 from labs.support.paths import root
+from labs.support.text import pluralize
 
 JUNIT_FILE: Final = "build/tests.xml"
 """The result and the duration of each test in the latest check, as JUnit XML."""
@@ -63,13 +64,16 @@ def untested(tests: Sequence[Path], results: Path) -> list[Path]:
     return [path for path in expected if not any(each.is_relative_to(path.with_suffix("")) for each in selected)]
 
 
-def run(workers: int | None, seeds: int, quick: bool, paths: Sequence[Path] = ()) -> int:
+def run(workers: int | None, seeds: int, quick: bool, paths: Sequence[Path] = (), with_guards: bool = True) -> int:
     """Check the files and folders in `paths`, or else the whole project. Return the exit status. Raises `BadUsage`.
 
     All steps run, even after one has failed. The tests come last, because pytest's summary matters most.
     """
     _prepare("check")
-    tests = selection.tests_for(paths or [root()])
+    own_tests = selection.tests_for(paths or [root()])
+    guards = selection.guards_for(paths) if with_guards else []
+    guards = [guard for guard in guards if not selection.is_inside(guard, own_tests)]
+    tests = selection.outermost([*own_tests, *guards])
     console = Console(highlight=False, soft_wrap=True)
     _install(console, "requirements-manual.txt")
     _install(console, "requirements-dev.txt")
@@ -82,11 +86,13 @@ def run(workers: int | None, seeds: int, quick: bool, paths: Sequence[Path] = ()
         compiling.kill()
     if _run_step(console, "tests", pytest_command(workers, seeds, quick, tests)) not in (0, NO_TESTS_SELECTED):
         failed.append("tests")
-    elif dropped := untested(tests, results):
+    elif dropped := untested(own_tests if quick else tests, results):  # a guard may have only slow tests
         advice = "Add --full, or check their marks." if quick else "Check their marks."
         console.print(Text(f"pytest selected no test in {', '.join(map(str, dropped))}. {advice}", "red"))
         failed.append("selection")
-    scope = f", with the {'quick ' if quick else ''}tests in {', '.join(map(str, tests))}" if paths else ""
+    scope = f", with the {'quick ' if quick else ''}tests in {', '.join(map(str, own_tests))}" if paths else ""
+    if guards:
+        scope += f" and {pluralize(len(guards), 'guard')}"
     if failed:
         console.print(Text(f"lab check: {', '.join(failed)} failed{scope}", "red"))
         return EXIT_FAILED

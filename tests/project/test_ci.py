@@ -14,6 +14,7 @@ from tests.commands import ROOT, python
 
 def test_every_folder_of_tests_is_in_exactly_one_part():
     """`lab check` may add folders to those that it is given, so this asks what each part really runs."""
+    assert "./lab check --full --no-guards " in (ROOT / ".ci/run").read_text()
     runs = {part: selection.tests_for(ROOT / each for each in folders) for part, folders in parts.parts().items()}
     folders = {file.parent.relative_to(ROOT) for file in ROOT.glob("tests/**/test_*.py")}
     folders -= {Path("tests/graded/eecs491"), Path("tests/graded/mit2015")}  # only `tests/editions` runs these

@@ -8,7 +8,13 @@ import pytest
 from labs.course import built_in_labs
 from labs.support.paths import HARNESS_FOLDER
 
-NOT_GENERAL = ("benchmark", "mistakes/demo.py", "support/moved_names.py", "grade/ledger/old_suites.py")
+NOT_GENERAL = (
+    "benchmark",
+    "dev_commands/selection.py",
+    "mistakes/demo.py",
+    "support/moved_names.py",
+    "grade/ledger/old_suites.py",
+)
 NAMES = {name for lab in built_in_labs() for name in (lab.name, lab.package, *(suite.name for suite in lab.suites))}
 ORDINARY_WORDS = {"counter", "durability", "transactions"}
 """These only count as a whole string, or as a part of a path or of a module's name."""

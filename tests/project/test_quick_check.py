@@ -1,13 +1,14 @@
 """Which tests `lab check` runs: for a path, and with and without `--full`."""
 
 import re
+import sys
 from contextlib import nullcontext
 from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
 
-from labs import cli
+from labs import cli, layout, testing
 from labs.dev_commands import project_check, selection
 from labs.support.exit_status import BadUsage
 from tests import commands
@@ -91,7 +92,7 @@ def test_only_the_quick_check_leaves_tests_out(flags, quick, check):
     ],
 )
 def test_a_path_gets_lint_types_and_its_own_tests(paths, tests, check):
-    status, started = check(*paths.split())
+    status, started = check("--no-guards", *paths.split())
     assert status == 0
     assert {"ruff", "lint-imports", "mypy"} <= {command[0] for command in started}
     assert paths_in(started[-1]) == tests.split()
@@ -116,9 +117,82 @@ def test_each_row_of_the_table_fits_a_path_and_names_folders_of_tests():
         assert {Path("tests", name) for name in names.split()} <= set(selection.folders_of_tests())
 
 
+@pytest.mark.parametrize(
+    ("path", "guard"),
+    [
+        ("tests/graded/lab2", "cluster/test_grading.py"),
+        ("tests/graded/lab2/test_paxos.py", "stages/test_assignments.py"),
+        ("tests/graded/lab2/paxos_helpers.py", "releases"),
+        ("tests/graded/lab1/start", "handout/test_handout.py"),
+        ("lab1_pbservice", "solutions/test_tabled_mistakes.py"),
+        ("lab1_pbservice", "stages/test_assignments.py"),
+        ("lab1_pbservice/pbservice/server.py", "solutions/test_freedoms.py"),
+        ("lab3_shardkv/shardmaster", "editions/test_shared_code.py"),
+        ("examples/raft/test_raft.py", "cluster/test_grading.py"),
+        ("common/host.py", "docs/test_reference.py"),
+        ("labs/report", "project/test_package.py"),
+        ("labs/report/page.html", "support/test_templates.py"),
+        ("labs/cli", "releases"),
+        ("docs", "traces/test_page.py"),
+    ],
+)
+def test_a_path_gets_the_guards_of_all_its_files(path, guard, check):
+    status, (*_, tests) = check(path)
+    assert status == 0
+    assert f"tests/{guard}" in paths_in(tests)
+
+
+@pytest.mark.parametrize(
+    ("path", "guard"),
+    [
+        ("lab1_pbservice/README.md", "solutions/test_tabled_mistakes.py"),
+        ("lab1_pbservice", "editions/test_shared_code.py"),
+        ("tests/common", "docs/test_reference.py"),
+    ],
+)
+def test_a_path_does_not_get_the_guards_of_its_neighbours_or_namesakes(path, guard):
+    assert Path("tests", guard) not in selection.guards_for([ROOT / path])
+
+
+def test_no_test_is_chosen_twice_and_the_last_line_counts_the_guards(check, capsys):
+    _, (*_, tests) = check("tests/project", "tests/releases/test_moved_names.py")
+    guards = ["tests/docs/test_links.py", "tests/grade/test_regrade.py"]
+    assert paths_in(tests) == [*guards, "tests/project", "tests/releases/test_moved_names.py"]
+    assert capsys.readouterr().out.endswith(" and 2 guards\n")
+
+
+@pytest.mark.parametrize(("flags", "expected"), [([], 0), (["--full"], 1)])
+def test_only_the_full_check_fails_if_a_guard_has_no_selected_test(flags, expected, check):
+    guard = "tests/live/test_questions.py"
+    status, (*_, tests) = check("lab1_pbservice/README.md", *flags, dropped=guard)
+    assert guard in tests
+    assert status == expected
+
+
+def test_each_pattern_of_the_guards_fits_a_path_and_each_guard_exists():
+    for patterns, names in selection.GUARDS.items():
+        assert not [pattern for pattern in patterns.split() if not any(ROOT.glob(pattern))]
+        assert {Path("tests", name) for name in names.split()} <= {*TEST_FILES, *selection.folders_of_tests()}
+
+
+def test_each_module_with_a_public_name_is_guarded_by_the_reference_and_the_releases():
+    public = [getattr(module, name) for module in (testing, layout) for name in module.__all__]
+    for module in {each.__module__ for each in public if callable(each)}:
+        if module.startswith(("labs.", "common.")):
+            guards = selection.guards_for([Path(sys.modules[module].__file__)])
+            assert {Path("tests/docs/test_reference.py"), Path("tests/releases")} <= set(guards), module
+
+
+def test_a_test_that_reads_a_guide_is_among_its_guards():
+    for file in TEST_FILES:
+        for guide in re.findall(r'/ "(docs/[\w/-]+\.md)"\)\.read_text', (ROOT / file).read_text()):
+            chosen = selection.tests_for([ROOT / guide]) + selection.guards_for([ROOT / guide])
+            assert selection.is_inside(file, chosen), f"add {file} to the GUARDS of {guide}"
+
+
 def test_a_path_starts_at_the_current_folder(check, monkeypatch):
     monkeypatch.chdir(ROOT / "labs/story")
-    assert paths_in(check(".", "../report")[1][-1]) == ["tests/report", "tests/story"]
+    assert paths_in(check("--no-guards", ".", "../report")[1][-1]) == ["tests/report", "tests/story"]
 
 
 @pytest.mark.parametrize(
