@@ -14,14 +14,14 @@ from labs.support.installer import Installer
 from labs.support.paths import root
 
 
-def _prepare(command: str) -> None:
+def require_checkout(command: str) -> None:
     """Raise `BadUsage` outside of a checkout. Otherwise, allow child processes to cache their bytecode."""
     if not (root() / "requirements-dev.txt").is_file():
         raise BadUsage(f"lab {command} needs a checkout of the project. Run ./lab {command} there.")
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # or hundreds of processes would each compile the project
 
 
-def _install(console: Console, requirements: str) -> None:
+def install_tools(console: Console, requirements: str) -> None:
     """Install the tools in the file `requirements` into the .venv of ./lab, if that file has changed.
 
     The .venv keeps a copy of the file as it was at the last installation. Raises `BadUsage`.
@@ -40,7 +40,7 @@ def _install(console: Console, requirements: str) -> None:
     installed.write_bytes(wanted.read_bytes())
 
 
-def _start(words: Sequence[str], output: int | None = None) -> "subprocess.Popen[bytes]":
+def start_tool(words: Sequence[str], output: int | None = None) -> "subprocess.Popen[bytes]":
     """Start a tool of this Python's environment in the project's folder."""
     tool, *arguments = words
     # import-linter has a script, but no module for `python -m`.

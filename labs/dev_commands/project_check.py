@@ -11,7 +11,7 @@ from rich.console import Console
 from rich.text import Text
 
 from labs.dev_commands import selection
-from labs.dev_commands.dev_tools import _install, _prepare, _start
+from labs.dev_commands.dev_tools import install_tools, require_checkout, start_tool
 from labs.machine import available_resources
 from labs.support.exit_status import EXIT_FAILED, EXIT_PASSED
 from labs.support.paths import root
@@ -69,19 +69,19 @@ def run(workers: int | None, seeds: int, quick: bool, paths: Sequence[Path] = ()
 
     All steps run, even after one has failed. The tests come last, because pytest's summary matters most.
     """
-    _prepare("check")
+    require_checkout("check")
     own_tests = selection.tests_for(paths or [root()])
     guards = selection.guards_for(paths) if with_guards else []
     guards = [guard for guard in guards if not selection.is_inside(guard, own_tests)]
     tests = selection.outermost([*own_tests, *guards])
     console = Console(highlight=False, soft_wrap=True)
-    _install(console, "requirements-manual.txt")
-    _install(console, "requirements-dev.txt")
+    install_tools(console, "requirements-manual.txt")
+    install_tools(console, "requirements-dev.txt")
     results = root() / JUNIT_FILE
     results.unlink(missing_ok=True)
     # In a new checkout, mypy needs half a minute on one core. Meanwhile, let pytest compile the test files to bytecode,
     # or else each of its workers would compile all of them.
-    with _start(["pytest", "--collect-only", *map(str, tests)], subprocess.DEVNULL) as compiling:
+    with start_tool(["pytest", "--collect-only", *map(str, tests)], subprocess.DEVNULL) as compiling:
         failed = [name for name, words in static_checks().items() if _run_step(console, name, words) != 0]
         compiling.kill()
     if _run_step(console, "tests", pytest_command(workers, seeds, quick, tests)) not in (0, NO_TESTS_SELECTED):
@@ -104,7 +104,7 @@ def _run_step(console: Console, name: str, words: Sequence[str]) -> int:
     """Run a step of the check, and print how long it took. Return its exit status."""
     console.print(Text(f"{name}: {' '.join(words)}", "bold"))
     started = time.monotonic()
-    with _start(words) as step:
+    with start_tool(words) as step:
         status = step.wait()
     outcome, colour = ("passed", "green") if status == 0 else ("failed", "red")
     console.print(Text(f"{name} {outcome} after {time.monotonic() - started:.1f} s\n", colour))

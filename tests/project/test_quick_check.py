@@ -39,7 +39,7 @@ def check(tmp_path, monkeypatch):
     """
     monkeypatch.chdir(ROOT)
     monkeypatch.setattr(project_check, "JUNIT_FILE", str(tmp_path / "tests.xml"))
-    monkeypatch.setattr(project_check, "_install", lambda *_: None)
+    monkeypatch.setattr(project_check, "install_tools", lambda *_: None)
     monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)  # the check removes it, and this puts it back
 
     def run(*words, dropped="", failing=""):
@@ -52,7 +52,7 @@ def check(tmp_path, monkeypatch):
             (tmp_path / "tests.xml").write_text(f"<testsuites><testsuite>{cases}</testsuite></testsuites>")
             return nullcontext(Mock(wait=lambda: int(command[0] == failing)))
 
-        monkeypatch.setattr(project_check, "_start", start)
+        monkeypatch.setattr(project_check, "start_tool", start)
         return cli.lab.main(["check", *words], standalone_mode=False), started
 
     return run
