@@ -182,6 +182,7 @@ def test_an_event_loop_that_starves_is_reported_even_if_the_monitor_wakes_in_tim
 
 def test_each_sample_has_the_new_waits_of_the_event_loop(monkeypatch):
     monkeypatch.setattr(load_monitor, "_read", Mock(side_effect=[b"7 1000000000 3\n", b"8 3000000000 4\n"]))
+    monkeypatch.setattr(load_monitor.time, "process_time", lambda: 0.0)  # it could exceed so short a sample
     seen = LoadMonitor()
     seen._stopped.set()  # so that it does not sleep
     for _ in range(2):
