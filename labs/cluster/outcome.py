@@ -1,7 +1,7 @@
 """The result of one run of a test, in either world.
 
 A run returns an `Outcome`, and nothing changes it afterwards. Failures, points and screens are computed from outcomes.
-So a new fact about a run is a field here. `outcome_of` reads it from the cluster, and `summed_up` totals it.
+So a new fact about a run is a field here. `outcome_of` reads it from the cluster; see also `summed_up`.
 """
 
 from collections.abc import Sequence
