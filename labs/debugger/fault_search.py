@@ -137,11 +137,10 @@ class FaultSearch:
         return self._shrinker.passes_with(without(self._shrinker.choices, [choice]))
 
     def _work_of(self, outcome: Outcome) -> int:
-        if (
-            outcome.sim.runaway or not outcome.sim.steps
-        ):  # a watchdog may have waited for seconds, or the worker has died
+        run = outcome.sim
+        if run.runaway or not run.steps:  # a watchdog may have waited for seconds, or the worker has died
             return self._work // 2
-        return WORK_PER_RUN + outcome.sim.steps + outcome.sim.size // BYTES_PER_STEP
+        return WORK_PER_RUN + run.steps + run.size // BYTES_PER_STEP
 
     def _show_progress(self, simpler: Outcome) -> None:
         self._progress(f"looking for a simpler run: {pluralize(len(simpler.sim.choices), 'random choice')} left")
