@@ -52,8 +52,8 @@ GUARDS: Final = {
     "labs/**/*.css": "report/test_palette.py",
     # Public names: the generated reference, and the promises of releases.
     """common labs/cluster labs/course labs/live labs/repl labs/support labs/traces labs/layout.py labs/store.py
-    labs/testing.py""": "docs/test_reference.py releases",
-    "labs/cli labs/mistakes labs/story/table_text.py labs/update tests/graded/*/*.py examples/*/*.py": "releases",
+    labs/testing.py""": "docs/test_reference.py",
+    "common labs tests/graded/*/*.py examples/*/*.py": "releases",
     "tests/releases": "grade/test_regrade.py",
     # Graded tests, manifests and assignments must agree about points, stages, rules and names.
     "tests/graded/*/*.py tests/graded/*/*.toml examples/*/*.py examples/*/*.toml examples/*/*.md lab?_*/*.md": """
@@ -84,14 +84,14 @@ GUARDS: Final = {
     "tests/graded/lab1/test_viewservice.py": "grade/test_regrade.py report/test_show.py runner/test_command.py",
     # Handouts: skeletons fit the solutions, and the texts name only files, commands and options that exist.
     """lab?_* tests/graded/*/start tests/graded/*/solution examples docs/anyone docs/authors/reference.md docs/pictures
-    docs/students labs/cli setup.cfg setup.py""": "handout/test_handout.py",
+    docs/students labs/cli labs/runner/options.py setup.cfg setup.py""": "handout/test_handout.py",
     "tests/graded/*/start": "handout/test_student_project.py",
     "tests/graded/lab2/start": "lab2_kvpaxos/test_rsm.py",
     "tests/graded/*/*.py labs/handout": "go/test_handouts.py",
     "tests/graded/*/go": "go/test_handouts.py go/test_skeleton_variants.py go/test_vet.py",
     "labs/go tests/graded/*/go tests/graded/*/start examples/*/start": "starter/test_new.py",
     "labs/handout/first-lab": "catalogue/test_catalogue.py",
-    "labs/cli": "docs/test_commands.py",
+    "labs/cli labs/runner/options.py": "docs/test_commands.py",
     # Guides with examples or figures that the tests of a package use.
     "docs/authors/assignment.md": "course/test_rules.py",
     "docs/authors/generated.md docs/students/generated.md": "runner/test_generated_scenarios.py",

@@ -133,6 +133,9 @@ def test_each_row_of_the_table_fits_a_path_and_names_folders_of_tests():
         ("labs/report", "project/test_package.py"),
         ("labs/report/page.html", "support/test_templates.py"),
         ("labs/cli", "releases"),
+        ("labs/runner/options.py", "releases"),
+        ("labs/runner/options.py", "docs/test_commands.py"),
+        ("labs/scoring", "releases"),
         ("docs", "traces/test_page.py"),
     ],
 )
