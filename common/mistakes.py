@@ -145,6 +145,17 @@ def stop_timers() -> None:
     signal.setitimer(signal.ITIMER_VIRTUAL, 0)
 
 
+@contextmanager
+def timers_paused() -> Iterator[None]:
+    """Leave out the checks of `watched` inside this `with` block."""
+    timers = {timer: signal.setitimer(timer, 0) for timer in (signal.ITIMER_REAL, signal.ITIMER_VIRTUAL)}
+    try:
+        yield
+    finally:
+        for timer, (delay, interval) in timers.items():
+            signal.setitimer(timer, delay, interval)
+
+
 class _LoopFinder:
     """Finds the first line of an endless loop, wherever a timer has interrupted it.
 

@@ -17,6 +17,7 @@ from typing import Any, Final, Literal, TypeVar
 import msgspec
 
 from common.links import check_name
+from common.mistakes import timers_paused
 from common.snapshot import Snapshot, Task, UnansweredCall, places_of
 from common.wire import Request
 from labs.cluster import Cluster, ServerStopped
@@ -109,7 +110,7 @@ class SimCluster(Cluster):
     @asynccontextmanager
     async def judging(self) -> AsyncIterator[None]:
         self.is_judged = True
-        with determinism_guard.suspended():  # it would take a long search for an endless loop
+        with determinism_guard.suspended(), timers_paused():  # a long search is no endless loop of a server
             yield
 
     def afterwards(self, coroutine: Coroutine[Any, Any, R]) -> R:

@@ -7,6 +7,7 @@ import linecache
 import os
 import random
 import re
+import signal
 import threading
 import time
 from pathlib import Path
@@ -17,6 +18,7 @@ from echo_lab.roles import Echo, Misbehave
 from plays import passes, play
 
 from labs.cluster.outcome import Outcome
+from labs.course import LabTestSettings
 from labs.course.tracebacks import is_user_code
 from labs.simulation import determinism_guard, event_loop
 from labs.simulation.sim_cluster import SimCluster
@@ -204,3 +206,19 @@ def test_the_guard_is_removed_after_a_run() -> None:
 
     passes(scenario)
     assert before == (time.time, time.sleep, random.random, os.urandom, datetime.datetime)
+
+
+def test_no_timer_watches_the_check_of_the_history():
+    """A lab's own check may compute for long. That is no endless loop of a server."""
+    delays = []
+
+    def note_timers(_history):
+        delays.append([signal.getitimer(timer)[0] for timer in (signal.ITIMER_REAL, signal.ITIMER_VIRTUAL)])
+
+    async def scenario(cluster: SimCluster) -> None:
+        note_timers(None)
+        cluster.rules = LabTestSettings(check=note_timers)
+
+    assert play(scenario).status == "passed"
+    assert all(delays[0])
+    assert delays[1] == [0, 0]
