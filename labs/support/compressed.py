@@ -6,7 +6,7 @@ import os
 import shutil
 import zlib
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from io import BufferedIOBase
 from pathlib import Path
 from typing import Final
@@ -56,8 +56,8 @@ def read(file: Path) -> bytes:
 
 
 def size(file: Path) -> int:
-    """Return the size of a file's content in bytes. Raises `OSError`."""
-    if file.suffix != SUFFIX:
-        return file.stat().st_size
-    with reading(file) as stream:
-        return stream.seek(0, os.SEEK_END)
+    """Return the size of a file's content in bytes, or its own size if it is damaged. Raises `OSError`."""
+    if file.suffix == SUFFIX:
+        with suppress(OSError), reading(file) as stream:
+            return stream.seek(0, os.SEEK_END)
+    return file.stat().st_size

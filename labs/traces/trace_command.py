@@ -80,6 +80,8 @@ def _run(options: TraceOptions) -> int:
         options.record(files[0])
     if options.follow:
         newest = max(files, key=lambda file: file.stat().st_mtime)
+        if newest.suffix == compressed.SUFFIX:  # it does not grow, so refuse it now if it is damaged
+            _read(newest)
         _print(console, _followed(newest, options), [])
         return EXIT_PASSED
     header, events = _read(files[0])
@@ -162,8 +164,8 @@ def _list(console: Console, files: list[Path]) -> None:
 def _verdict(file: Path) -> str:
     if not file.exists():
         return "failed (not traced yet)"
-    _, _, last = compressed.read(file).rstrip(b"\n").rpartition(b"\n")
-    with suppress(msgspec.DecodeError):
+    with suppress(OSError, msgspec.DecodeError):
+        _, _, last = compressed.read(file).rstrip(b"\n").rpartition(b"\n")
         event = msgspec.json.decode(last, type=Event)
         if event.kind == "verdict":
             return str(event.body.get("status", ""))

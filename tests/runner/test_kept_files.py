@@ -58,3 +58,14 @@ def test_the_commands_read_compressed_files(tmp_path, monkeypatch):
 def test_a_damaged_file_is_refused(tmp_path, content):
     (tmp_path / "history.jsonl.gz").write_bytes(content)
     assert "it is damaged, or was not compressed with gzip" in refused("linearizable", tmp_path / "history.jsonl.gz")
+
+
+@pytest.mark.slow
+def test_a_damaged_trace_does_not_hide_the_others(tmp_path):
+    for name in ("a", "b"):
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "trace.jsonl.gz").write_bytes(gzip.compress(LINES)[:-20])
+    assert lab("trace", tmp_path, status=0).stdout.count("without a verdict") == 2
+    assert "it is damaged" in refused("trace", tmp_path / "a", "--follow")
+    lab("show", tmp_path, "--no-open", status=0)
+    assert (tmp_path / "report.html").read_text().count("it is damaged") >= 2
