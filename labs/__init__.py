@@ -29,7 +29,7 @@ Students' commands:
 * `story`: Explains a failed run: the events about its subject, and the state table at the failure.
 * `report`: The page that shows a run, with a diagram of each failure.
 * `catalogue`: Which graded tests exist: their names, their order and their points.
-* `runner`: Runs graded tests in either world, and returns their results. It prints nothing.
+* `runner`: Runs graded tests in either world, and reports their progress and results as events.
 * `screen`: The command `lab test`, and all that it prints.
 * `watch`: `lab test --watch` runs the tests again after each change.
 * `repl`: The prompt of `lab debug` and `lab up`: its commands, completion and help.

@@ -1,4 +1,4 @@
-"""Run graded tests in either world, and return their results. The runner prints nothing: it reports `run_events`.
+"""Run graded tests in either world, and return their results. The screen learns of the progress from `run_events`.
 
 What to run:
 

@@ -124,7 +124,7 @@ class ActiveRun:
 
     def broken_attempt(self, case: Case, message: str, status: Literal["error", "inconclusive"] = "error") -> Attempt:
         """Return the result of a case for which `attempt` has not returned. `message` says why."""
-        outcome = case.without_run(status, message)
+        outcome = replace(case, folder=self.run.folder).without_run(status, message)  # its own files may be incomplete
         if limit := machine_limits.explain(message):
             outcome = blamed_on_limit(outcome, limit)
         attempt = attempt_of(case, self.options, [outcome])

@@ -82,7 +82,8 @@ def unless_triggered(item: GradedItem, outcomes: list[Outcome]) -> list[Outcome]
     """If the test's only episode was never triggered, its passes prove nothing. Then return one without a verdict."""
     if not item.episode or any(outcome.triggered or outcome.status != "passed" for outcome in outcomes):
         return outcomes
-    return [replace(outcomes[0], status="inconclusive", message=NOT_TRIGGERED_NOTE, finding=NOT_TRIGGERED)]
+    first = replace(outcomes[0], tally=EpisodeCounts())
+    return [replace(first, status="inconclusive", message=NOT_TRIGGERED_NOTE, finding=NOT_TRIGGERED)]
 
 
 def _after_repeat(failed: Outcome, repeat: RepeatStatus) -> Outcome:

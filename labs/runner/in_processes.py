@@ -102,22 +102,25 @@ class ProcessRunner:
         return outcome
 
     def _judged(self, item: GradedItem, seed: int, folder: Path) -> Outcome:
-        """Run a test with one seed until it has a verdict. Of a sweep, only the files of the last run are kept."""
+        """Run a test with one seed until it has a verdict. A sweep keeps the files and output of its last run."""
         if not item.grade.episodes:
             return self._conclusively(item, seed, folder)
+        runs: list[Outcome] = []
 
         def run_episode(name: str) -> Outcome:
             self._kept.delete(folder)
-            return self._conclusively(item.for_episode(name), seed, folder)
+            runs.append(self._conclusively(item.for_episode(name), seed, folder))
+            return runs[-1]
 
         if item.episode:
-            runs = run_episodes([item.episode], 1, run_episode, MAX_EPISODE_ATTEMPTS)
-            (outcome,) = unless_triggered(item, [summed_up(runs, runs[-1])])
-            return replace(outcome, tally=count_episodes(runs, known=1))
+            run_episodes([item.episode], 1, run_episode, MAX_EPISODE_ATTEMPTS)
+            outcome = replace(summed_up(runs, runs[-1]), tally=count_episodes(runs, known=1))
+            return unless_triggered(item, [outcome])[0]
         first = run_episode("")
         if first.status != "passed":
             return first
-        return run_sweep(first, first.episodes, item.grade.episodes, run_episode, MAX_EPISODE_ATTEMPTS)
+        outcome = run_sweep(first, first.episodes, item.grade.episodes, run_episode, MAX_EPISODE_ATTEMPTS)
+        return replace(outcome, output=runs[-1].output)
 
     def _conclusively(self, item: GradedItem, seed: int, folder: Path) -> Outcome:
         """Run the test once. If the machine may have made it fail, try again while no other test runs."""

@@ -108,6 +108,8 @@ def test_the_death_of_a_worker_affects_only_the_test_that_it_ran(
         said = run.finish()
     assert run.process.returncode == code
     assert "left behind" not in said
+    assert "What happened" not in said
+    assert "Views " not in said
     found = json.loads((run.out / "result.json").read_text())
     assert sorted(test["status"] for test in found["tests"]) == [status, "passed"]
     assert not any(test["failed_seeds"] for test in found["tests"])

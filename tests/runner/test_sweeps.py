@@ -73,7 +73,17 @@ def test_the_failure_of_an_episode_has_the_hint_of_its_meanwhile(counter_sweep, 
 @pytest.mark.parametrize("world", ["sim", "process"])
 def test_an_episode_that_is_not_triggered_has_no_verdict(counter_sweep, world):
     episode = "ck-1:counter:Renamed:reply:1:held:the_clerk_goes_on"
-    assert "was not triggered" in lab("test", counter_sweep, "--world", world, "--episode", episode, status=3).stdout
+    said = lab("test", counter_sweep, "--world", world, "--episode", episode, status=3).stdout
+    assert "was not triggered" in said
+    assert "0 episodes" not in said
+
+
+def test_real_processes_print_the_output_of_the_run_whose_files_are_kept(counter_sweep, tmp_path):
+    talking = "print('process', __import__('os').getpid()) or request.number > newest"
+    mine = mistaken(tmp_path / "mine", COUNTER, "server.py", "request.number > newest", talking)
+    said = lab("test", counter_sweep, "--submission", mine, "-s", "--out", tmp_path / "run", status=0).stdout
+    (log,) = (tmp_path / "run").rglob("counter.log")
+    assert set(re.findall(r"process \d+", said)) == set(re.findall(r"process \d+", log.read_text())) != set()
 
 
 def changed(file, old, new):
