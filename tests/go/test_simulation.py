@@ -304,7 +304,7 @@ def test_a_loop_has_the_same_report_whether_the_watchdog_or_the_time_limit_comes
     monkeypatch.setattr(go_child, "MAX_BUSY_CPU_SECONDS", 0.1)
     by_watchdog = run(scenario, limit=1e6)
     assert f"is in a busy loop\n  at {line_of('endless')}" in by_limit.message
-    assert (by_limit.message, by_limit.digest) == (by_watchdog.message, by_watchdog.digest)
+    assert (by_limit.message, by_limit.sim.digest) == (by_watchdog.message, by_watchdog.sim.digest)
 
 
 def test_the_watchdog_does_not_count_the_time_without_a_cpu(run, monkeypatch):
