@@ -12,6 +12,7 @@ from rich.status import Status
 from rich.table import Table
 from rich.text import Text
 
+from labs.processes.shutdown_signals import defer_interrupt
 from labs.runner.options import TestOptions
 from labs.runner.run_events import (
     Building,
@@ -113,10 +114,11 @@ class Display:
 
     def close(self) -> None:
         """Remove all that was shown only for the moment."""
-        for animation in (self._live, self._status):
-            if animation:
-                animation.stop()
-        self._live = self._status = None
+        with defer_interrupt():  # rich cannot stop an animation that has only half started or half stopped
+            for animation in (self._live, self._status):
+                if animation:
+                    animation.stop()
+            self._live = self._status = None
 
     # --- before the tests --------------------------------------------------------------------------------------------
 
@@ -154,7 +156,8 @@ class Display:
                 redirect_stdout=False,  # pytest captures these streams
                 redirect_stderr=False,
             )
-            self._live.start()
+            with defer_interrupt():
+                self._live.start()
 
     # --- during the tests --------------------------------------------------------------------------------------------
 
@@ -287,6 +290,7 @@ class Display:
             if explaining.is_search:  # the user can read the message during the search
                 self._announce()
             self._status = self._console.status(explaining.step)
-            self._status.start()
+            with defer_interrupt():
+                self._status.start()
         can_skip = explaining.is_search and gets_ctrl_c(self._console)
         self._status.update(f"{explaining.step} (Ctrl-C skips this)" if can_skip else explaining.step)
