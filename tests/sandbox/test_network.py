@@ -76,6 +76,7 @@ def fork_server(offered: dict[str, layers.Layer]) -> Iterator[ConfinedForkServer
 @pytest.fixture
 async def cluster(fork_server: ConfinedForkServerClient, tmp_path: Path) -> AsyncIterator[ConfinedCluster]:
     """A cluster for rogue servers."""
+    await fork_server.open()  # later tests share it, so it must not start with limits that one test has patched
     async with ConfinedCluster("rogue_lab", fork_server, folder=tmp_path) as cluster:
         yield cluster
 
