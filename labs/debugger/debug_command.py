@@ -21,6 +21,7 @@ from labs.debugger.shell import NO_GO_VARIABLES_MESSAGE, Shell
 from labs.debugger.worker_client import DebugWorkerClient
 from labs.repl.loop import run_repl
 from labs.runner.attempts import NOT_TRIGGERED_NOTE
+from labs.screen.animation import animated
 from labs.simulation.job import SimJob
 from labs.simulation.worker_pool import SimWorker
 from labs.support.exit_status import BadUsage
@@ -78,7 +79,7 @@ def debug(
     choices = None if debugged.schedule is None else debugged.schedule.choices
     with DebugWorkerClient(replace_fields(job, episode=debugged.item.episode, schedule=choices)) as backend:
         try:
-            with console.status(f"seed {debugged.seed} of {debugged.item.name}"):
+            with animated(console.status(f"seed {debugged.seed} of {debugged.item.name}")):
                 session = DebugSession(backend)
         except CommandRefused as error:
             raise BadUsage(str(error)) from None

@@ -25,6 +25,7 @@ from labs.debugger.schedule_files import job_of
 from labs.runner.code_versions import CodeVersions
 from labs.runner.failure_artifacts import header_of_simulation, save_artifacts
 from labs.runner.options import TestOptions
+from labs.screen.animation import animated
 from labs.simulation.errors import Runaway
 from labs.simulation.job import SimJob
 from labs.simulation.worker_pool import SimWorker
@@ -60,7 +61,7 @@ def record(place: Path, course: Course) -> None:
     console = Console(stderr=True, highlight=False, markup=False, soft_wrap=True)
     recorder = _TraceRecorder(course)
     try:
-        with interruptible(), console.status("recording traces (Ctrl-C skips this)") as status:
+        with interruptible(), animated(console.status("recording traces (Ctrl-C skips this)")) as status:
             recordings = list(recorder.prepare(deferred.folders_in(place, with_recorded=True)))
             for done, _ in enumerate(recorder.run(recordings), start=1):
                 status.update(f"recording traces: {done} of {len(recordings)} (Ctrl-C skips the others)")

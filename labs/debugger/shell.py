@@ -15,6 +15,7 @@ from labs.debugger.session import CommandRefused, DebugSession, Difference, diff
 from labs.debugger.timeline import Instant, Timeline, is_fault, is_operation, message_to
 from labs.debugger.worker_protocol import MessageInFlight, ServerSnapshot, TaskSnapshot
 from labs.repl.grammar import Arguments, BadCommand, Command, complete, find, format_help
+from labs.screen.animation import animated
 from labs.support.text import printable_line, shown
 from labs.traces.events import Event
 
@@ -390,7 +391,7 @@ class Shell:
         if given:
             self._compare_with_seed(given.number("SEED"))
             return
-        with self.console.status("looking for the nearest run that passes") as status:
+        with animated(self.console.status("looking for the nearest run that passes")) as status:
             nearest = self.session.nearest(status.update)
         if nearest is None:
             raise CommandRefused(

@@ -24,6 +24,7 @@ from labs.course import Course
 from labs.debugger.program_shrinking import shrink_program
 from labs.debugger.schedule_files import Schedule, describe_counts, job_of, kind_of, listing, run
 from labs.debugger.shrinking_state import Budget, Shrinker, without
+from labs.screen.animation import animated
 from labs.simulation.worker_pool import SimWorker
 from labs.support import awake_clock
 from labs.support.exit_status import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage
@@ -68,7 +69,7 @@ def shrink(
     if not out.absolute().parent.is_dir():
         raise BadUsage(f"cannot write {out}: there is no folder {out.absolute().parent}")
     console = Console(highlight=False, markup=False, soft_wrap=True)
-    with SimWorker() as worker, console.status("the failing run itself") as status:
+    with SimWorker() as worker, animated(console.status("the failing run itself")) as status:
         first = run(worker, job, Schedule.read(schedule).choices if schedule else None)
         if first.status != "failed":
             details = f"\n{first.message}".rstrip()

@@ -31,6 +31,7 @@ from labs.processes import leftovers
 from labs.processes.shutdown_signals import defer_interrupt
 from labs.sandbox.limits import Limits
 from labs.sandbox.policy import Sandbox
+from labs.screen.animation import animated
 from labs.screen.display import Terminal
 from labs.support.exit_status import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, interruptible
 from labs.support.paths import display_path
@@ -251,7 +252,7 @@ class Measurement:
     def run(self) -> None:
         """Run all jobs. Each result is stored in its `MeasuredCase` at once, in case the run is interrupted."""
         live = (
-            Live(get_renderable=self._live_view, console=self._console, transient=True, refresh_per_second=4)
+            animated(Live(get_renderable=self._live_view, console=self._console, transient=True, refresh_per_second=4))
             if self._console.is_terminal
             else nullcontext()
         )

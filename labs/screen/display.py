@@ -3,6 +3,7 @@
 import os
 import sys
 import time
+from contextlib import ExitStack
 from typing import Final
 
 from rich.console import Console, Group, RenderableType
@@ -12,7 +13,6 @@ from rich.status import Status
 from rich.table import Table
 from rich.text import Text
 
-from labs.processes.shutdown_signals import defer_interrupt
 from labs.runner.options import TestOptions
 from labs.runner.run_events import (
     Building,
@@ -36,6 +36,7 @@ from labs.scoring.results import (
     summarise,
 )
 from labs.screen import failure_text, points_summary
+from labs.screen.animation import animated
 from labs.screen.points_summary import STATUS_COLOURS
 from labs.support.exit_status import redirect_to_devnull
 from labs.support.text import pluralize, printable
@@ -84,6 +85,7 @@ class Display:
         """The failure that has been printed before the end of the run."""
         self._unwritten_lines: set[str] = set()
         """The lines that have been printed about unwritten code. Each stands for all tests that reach it."""
+        self._animations = ExitStack()
         self._live: Live | None = None
         self._refreshed_at = 0.0
         self._status: Status | None = None
@@ -114,11 +116,8 @@ class Display:
 
     def close(self) -> None:
         """Remove all that was shown only for the moment."""
-        with defer_interrupt():  # rich cannot stop an animation that has only half started or half stopped
-            for animation in (self._live, self._status):
-                if animation:
-                    animation.stop()
-            self._live = self._status = None
+        self._animations.close()
+        self._live = self._status = None
 
     # --- before the tests --------------------------------------------------------------------------------------------
 
@@ -156,8 +155,7 @@ class Display:
                 redirect_stdout=False,  # pytest captures these streams
                 redirect_stderr=False,
             )
-            with defer_interrupt():
-                self._live.start()
+            self._animations.enter_context(animated(self._live))
 
     # --- during the tests --------------------------------------------------------------------------------------------
 
@@ -289,8 +287,6 @@ class Display:
             self.close()
             if explaining.is_search:  # the user can read the message during the search
                 self._announce()
-            self._status = self._console.status(explaining.step)
-            with defer_interrupt():
-                self._status.start()
+            self._status = self._animations.enter_context(animated(self._console.status(explaining.step)))
         can_skip = explaining.is_search and gets_ctrl_c(self._console)
         self._status.update(f"{explaining.step} (Ctrl-C skips this)" if can_skip else explaining.step)

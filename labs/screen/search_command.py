@@ -16,6 +16,7 @@ from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions
 from labs.runner.seed_search import SeedSearch
 from labs.screen import points_summary, run_command
+from labs.screen.animation import animated
 from labs.screen.next_steps import NextSteps
 from labs.support import awake_clock
 from labs.support.exit_status import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, interruptible
@@ -29,7 +30,7 @@ def search(options: TestOptions, seconds: float, simplify: Simplifier) -> int:
     seed_search = SeedSearch(options)
     until = awake_clock.now() + seconds
     try:
-        with interruptible(), console.status("") as progress:
+        with interruptible(), animated(console.status("")) as progress:
             seed_search.run(until, lambda: progress.update(_progress(seed_search, until)))
     except KeyboardInterrupt:
         console.print(f"interrupted: {_summary(seed_search)}")

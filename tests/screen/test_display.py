@@ -2,6 +2,7 @@
 
 import io
 import signal
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
 import pytest
@@ -17,14 +18,22 @@ HIDE_CURSOR, SHOW_CURSOR = "\x1b[?25l", "\x1b[?25h"
 TESTS_BEGIN = Planned({}, processes=1, may_add_workers=False, forks=False, has_prompt=False)
 
 
+def raise_in_another_thread(number):
+    """The system gives a signal to any thread that does not block it, such as that of the load monitor."""
+    with ThreadPoolExecutor(1) as thread:
+        thread.submit(signal.pthread_sigmask, signal.SIG_UNBLOCK, {number})
+        thread.submit(signal.raise_signal, number)
+
+
 @pytest.mark.parametrize("event", [TESTS_BEGIN, Explaining("writing the report")], ids=["tests", "explanation"])
 @pytest.mark.parametrize("method", ["set_live", "push_render_hook", "clear_live", "pop_render_hook"])
-def test_ctrl_c_while_an_animation_starts_or_stops_leaves_the_terminal_as_it_was(event, method, monkeypatch):
+@pytest.mark.parametrize("send", [signal.raise_signal, raise_in_another_thread], ids=["main thread", "other thread"])
+def test_ctrl_c_while_an_animation_starts_or_stops_leaves_the_terminal_as_it_was(event, method, send, monkeypatch):
     console = Console(file=(output := io.StringIO()), force_terminal=True, _environ={"TERM": "xterm"})
     original = getattr(console, method)
 
     def interrupted(*arguments):
-        signal.raise_signal(signal.SIGINT)
+        send(signal.SIGINT)
         return original(*arguments)
 
     monkeypatch.setattr(console, method, interrupted)

@@ -16,6 +16,7 @@ from rich.text import Text
 from labs.grade.ledger.facts import Work
 from labs.grade.ledger.grades import Grade
 from labs.scoring.results import Attempt
+from labs.screen.animation import animated
 
 MAX_FINISHED_ROWS: Final = 6
 """The number of finished submissions in the live table. It shows the latest ones."""
@@ -66,7 +67,7 @@ class ProgressTable:
             self._print_head()
             yield
             return
-        with Live(get_renderable=self._render, console=self._console, transient=True, refresh_per_second=4):
+        with animated(Live(get_renderable=self._render, console=self._console, transient=True, refresh_per_second=4)):
             yield
 
     def begin(self, work: Work, tests: int) -> None:
