@@ -16,16 +16,23 @@ T = TypeVar("T")
 
 @contextmanager
 def defer_interrupt() -> Iterator[None]:
-    """Postpone Ctrl-C until the end of this `with` block.
+    """Postpone Ctrl-C until the end of this `with` block. Use it in the main thread.
 
     A child process that is started in the block also has Ctrl-C postponed. So the child prints no traceback if Ctrl-C
     comes while Python is starting.
     """
-    before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
+    received_signals: list[int] = []
     try:
-        yield
+        with ExitStack() as stack:
+            # The mask is for children. We also need a handler, because any other thread can take the signal.
+            if callable(signal.getsignal(signal.SIGINT)):  # a signal that a background job ignores stays ignored
+                stack.enter_context(signal_handler(signal.SIGINT, lambda number, _: received_signals.append(number)))
+            before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
+            stack.callback(signal.pthread_sigmask, signal.SIG_SETMASK, before)
+            yield
     finally:
-        signal.pthread_sigmask(signal.SIG_SETMASK, before)
+        if received_signals:
+            signal.raise_signal(signal.SIGINT)
 
 
 def hide_errors_of_abandoned_generators() -> None:
