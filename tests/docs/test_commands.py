@@ -87,6 +87,8 @@ def run(project, line):
     """Run a command. Return "" if it works, or else its output."""
     environment = {"PYTHONPATH": str(project), "NO_COLOR": "1", "COLUMNS": "200", "LAB_COURSE": "", "BROWSER": "true"}
     environment |= {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
+    if "go clean" in line:  # the usual cache belongs to the user, and other tests are building with it
+        environment["GOCACHE"] = str(project / "go-cache")
     words = shlex.split(line) if line.split()[0] == "lab" else ["bash", "-ec", line.replace(".venv/bin/", "")]
     is_long = bool(LONG.search(line))
     if is_long:  # our Ctrl-C may come between `open` and its `with`, and this project makes errors of all warnings
@@ -176,3 +178,12 @@ def test_every_documented_command_runs(place, tmp_path):
 def test_a_wrong_command_is_noticed(page):
     (line,) = commands_in(page)
     assert "exit status 2" in run(ROOT, completed(line))
+
+
+@pytest.mark.needs("go")
+def test_a_page_cannot_empty_the_cache_of_go_that_other_tests_use(tmp_path, monkeypatch):
+    (entry := tmp_path / "cache/00/entry-d").parent.mkdir(parents=True)
+    entry.touch()
+    monkeypatch.setenv("GOCACHE", str(tmp_path / "cache"))
+    assert run(tmp_path, "go clean -cache") == ""
+    assert entry.exists()
