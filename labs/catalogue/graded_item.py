@@ -18,7 +18,7 @@ from labs.traces.findings import Finding, Hint
 
 World = Literal["process", "sim"]
 
-BEFORE_EPISODE_NOTE: Final = "The episode of this run had not been triggered when the test failed."
+BEFORE_EPISODE_NOTE: Final = "The test failed before it had injected the fault that it had planned."
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,26 +69,18 @@ class GradedItem:
         """Return the hint that was written for the failed check and its symptom, or "" if there is none."""
         if not self.has_hints or not _is_check(finding) or finding.cause == "no start":
             return ""
-        if finding.subject.is_busy or finding.has_task_bug:  # the message names a line of the solution instead
-            return ""
         planned = self._planned(finding)
-        check_rules = self._kept(finding.subject.rules)
-        if check_rules and set(check_rules).isdisjoint(planned.rules):  # a shared check has found something else
-            return ""
         return finding.hint or (planned.catches if finding.shows(planned.symptom) else "")
 
     def rules_for(self, finding: Finding) -> list[str]:
-        """Return a line for each rule that the failed check is about, the most specific first."""
+        """Return a line for each rule that the failed check is about. Only a check's one and only rule is quoted."""
         if not _is_check(finding):
             return []
-        # A shared check lists every rule that can make it fail. Those that the test is about are the likeliest.
-        planned_rules = self._planned(finding).rules
-        check_rules = sorted(self._kept(finding.subject.rules), key=lambda rule: rule not in planned_rules)
-        lines = []
-        for rule in check_rules or self._kept(self._rules_of_test_and_suite(finding)):
-            statement = self.statements.get(rule)
-            lines.append(f"Rule {rule}: {statement}" if statement else f"Rule {rule}")
-        return lines
+        named = self._kept(finding.subject.rules)
+        if len(named) == 1 and (statement := self.statements.get(named[0])):
+            return [f"Rule {named[0]}: {statement}"]
+        rules = named or self._kept(self._rules_of_test_and_suite(finding))
+        return [f"Rule {rule}" for rule in sorted(rules, key=lambda rule: (rule[0], len(rule), rule))]
 
     def _planned(self, finding: Finding) -> Hint:
         """Return what the test or its episode is about. It is empty if the run has failed before that could begin."""
@@ -109,9 +101,6 @@ class GradedItem:
             return own
         general = self.suite.liveness if finding.symptom == "hang" else self.suite.safety
         repeated = self.suite.at_most_once if finding.anomaly == "twice" else ()
-        is_decisive = finding.hint or (planned.catches and planned.symptom and has_symptom)
-        if is_decisive and (self.has_episodes or not finding.proof):
-            return (*repeated, *own, *general)
         return (*repeated, *general, *own)
 
     def _kept(self, rules: Iterable[str]) -> tuple[str, ...]:
@@ -154,7 +143,7 @@ class GradedItem:
         if not episode:
             return self
         if not self.has_episodes:
-            raise BadUsage(f"{self.name} is not a sweep, so it has no episodes. Name a sweep, or leave --episode out")
+            raise BadUsage(f"{self.name} does not take --episode. Name a test that does, or leave it out")
         try:
             if self.is_generated:
                 programs.parse(episode, self.grade.player)
@@ -172,7 +161,7 @@ class GradedItem:
             return message
         if not triggered:
             return f"{message}\n{BEFORE_EPISODE_NOTE}"
-        return f"{message}\nThe episode's plan: {Episode.named(self.episode).in_words()}."
+        return f"{message}\nThe test's plan: {Episode.named(self.episode).in_words()}."
 
     def is_own(self) -> bool:
         """Whether the test is in a file that the user has written, and not part of a suite."""

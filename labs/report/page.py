@@ -20,6 +20,7 @@ from labs.report.collect_results import ReportedRun, ReportedTest
 from labs.report.columnar_trace import columns, kinds_module, message_columns
 from labs.report.sequence_diagram import Diagram, diagram_of
 from labs.scoring.failure_headlines import headline, unimplemented_headline
+from labs.scoring.results import HINT_PREFIX, rules_line
 from labs.scoring.server_errors import with_server_error
 from labs.story.build_story import Story, story_of
 from labs.support import compressed, explanation_errors
@@ -105,6 +106,8 @@ def page_with(run: ReportedRun, sections: list[Section]) -> str:
         ),
         world=WORLD_LABELS.get(run.result.world, run.result.world) if run.result else "",
         signs=STATUS_SYMBOLS,
+        rules_line=rules_line,
+        hint_prefix=HINT_PREFIX,
         error_note=explanation_errors.NOTE,
         short=lambda folder: display_path(Path(folder)),
         script=_script(),

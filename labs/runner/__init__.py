@@ -22,7 +22,7 @@ A whole run:
 * `active_run`: The folder, the sandbox and the runner of a run in progress.
 * `dispatcher`: Runs cases side by side, each in a `forked_worker`. `worker_counts` says how many.
 * `disk_check`: Stops a run if the disk is full, and prunes `runs`.
-* `explanation`: Explains the first failure. `lower_services` checks the services that the failing one uses.
+* `explanation`: Explains the first failure. `lower_services` finds facts about the services below it.
 * `open_failures`: The record of each test's last result, and of the failures that are not fixed yet.
   `code_versions` tells it whether the code has changed.
 * `seed_search`: Simulates the tests with new seeds for a given time, for `lab test --for`.

@@ -1,4 +1,4 @@
-"""Explain the first failure of a run: find a simpler run, add its story, write the report, and check lower services.
+"""Explain the first failure of a run: find a simpler run, add its story, write the report, and look at lower services.
 
 An explanation only adds to a result. So the plain results are saved first, and an error or Ctrl-C costs only the steps
 that it hits.
@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from labs.machine import machine_limits
 from labs.runner.finished_run import FinishedRun
-from labs.runner.lower_services import LowerServices
+from labs.runner.lower_services import lower_fact
 from labs.runner.open_failures import Record
 from labs.runner.run_events import Explaining, Listener
 from labs.scoring.failure_headlines import headline
@@ -70,7 +70,7 @@ class _Explainer:
         with self._catching_errors():
             self._write_report()
         with self._catching_errors():
-            self._check_lower_services()
+            self._look_at_lower_services()
 
     def result(self) -> FinishedRun:
         """Return the run with all that the steps have found."""
@@ -139,13 +139,8 @@ class _Explainer:
         except BadUsage as error:  # for example, the disk is full. The results are still shown
             self._run = dataclasses.replace(run, problems=[*run.problems, str(error)])
 
-    def _check_lower_services(self) -> None:
-        """Find out whether the services below the one that has failed work."""
+    def _look_at_lower_services(self) -> None:
         options, failure = self._run.options, self._failure
-        is_explained = failure.finding.server_error or failure.cause in ("not loaded", "not built", "crash")
-        if self._run.failed[0].status != "failed" or is_explained or options.is_grading:
-            return
-        lower = LowerServices(options, self._item, failure.finding, self._record)
-        if not self._run.interrupted:
-            lower.simulate_first_stages(lambda step: self._notify(Explaining(step)))
-        self._note(lower_failure=lower.failure(), lower_not_passed=lower.not_passed())
+        has_run = failure.cause not in ("not loaded", "not built", "crash")
+        if self._run.failed[0].status == "failed" and has_run and not options.is_grading:
+            self._note(lower_fact=lower_fact(options, self._item, failure, self._record))

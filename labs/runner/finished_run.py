@@ -7,8 +7,7 @@ from pathlib import Path
 import msgspec
 
 from labs.catalogue.graded_item import GradedItem
-from labs.course.manifest import Suite
-from labs.runner.lower_services import LowerFailure
+from labs.runner.lower_services import LowerFact
 from labs.runner.open_failures import Change
 from labs.runner.options import TestOptions
 from labs.scoring import points
@@ -31,8 +30,7 @@ class Explanation:
 
     is_simplified: bool = False
     """Whether the failure is that of a simpler run, whose message differs from the original one."""
-    lower_failure: LowerFailure | None = None
-    lower_not_passed: Sequence[Suite] = ()
+    lower_fact: LowerFact | None = None
     reached_limit: str = ""
     """The message about a limit of the machine that has stopped a step of the explanation."""
     traceback_file: Path | None = None
@@ -77,6 +75,13 @@ class FinishedRun:
     def failed(self) -> list[Attempt]:
         """The failures on the last screen. The first one is explained."""
         return failures_in_order(self.shown)
+
+    def by_lab(self) -> dict[str, list[list[Attempt]]]:
+        """Return the shown attempts at each test, by lab."""
+        labs: dict[str, list[list[Attempt]]] = {}
+        for attempts in by_test(self.shown):
+            labs.setdefault(attempts[0].lab, []).append(attempts)
+        return labs
 
     def item_of(self, attempt: Attempt) -> GradedItem:
         """Return the test of an attempt."""

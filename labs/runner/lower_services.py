@@ -1,184 +1,83 @@
-"""When a service fails, look at the services that it uses. A key/value service cannot work on a wrong Paxos.
+"""What is on record about the services below one that has failed. A key/value service cannot work on a wrong Paxos.
 
-This changes no points and no status. It only adds a few lines to the last screen.
-
-Most unfinished solutions fail some test of a lower service that has nothing to do with the failure above. So a lower
-failure is called a possible *cause* only if both of these hold. Any other is just mentioned.
-
-* The test is basic: the service's first one, or one of its first stages without a plus in its part. The others are
-  about rare situations, speed and memory.
-* Its symptom can explain the upper one. A wrong Paxos can give a service a wrong value or a timeout, and one that hangs
-  only a timeout. One that crashes would have crashed there, too. Other upper failures, such as an endless loop or too
-  many calls, show their own cause, unless they break a rule of the lower test. For example, the tests of the sharded
-  store check that the master divides the shards evenly.
+Nothing runs for this, and nothing is guessed. A lower service is mentioned only if the failed run has stopped in its
+code, if it has decided two values in that run, or if one of its own tests has failed with the same code.
 """
 
-from collections.abc import Callable
-from contextlib import suppress
-from itertools import zip_longest
-from typing import Final, NamedTuple
+from pathlib import Path
+from typing import NamedTuple
 
-from labs.building import BuildFailed, NotBuilt
-from labs.catalogue.graded_item import GradedItem, World
+from labs.catalogue.graded_item import GradedItem
 from labs.catalogue.order import in_learning_order
-from labs.catalogue.selection import select
-from labs.course import lab_files
+from labs.course import Course, lab_files
 from labs.course.manifest import Suite
-from labs.course.submission import commands, packages
-from labs.go.simulated_program import GoProgram
-from labs.runner.built_programs import simulated_program
-from labs.runner.failures import failure_of
-from labs.runner.open_failures import WORLDS, Record, Verdict
+from labs.course.submission import packages
+from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions
-from labs.runner.sim_jobs import job_for
-from labs.simulation.worker_pool import SimWorker
-from labs.support import awake_clock
-from labs.support.exit_status import BadUsage
+from labs.runner.selected_tests import all_tests_of
+from labs.scoring.results import Failure
+from labs.traces import events
+from labs.traces.double_decisions import first_double_decision
 from labs.traces.findings import Finding
 
-FIRST_STAGES: Final = 2
-"""This many stages of each lower service are simulated."""
-MAX_SECONDS: Final = 3.0
-"""The time for these simulations. Their results are recorded, so each test runs only once for the same code."""
+
+class LowerFact(NamedTuple):
+    """Something that a lower service has done."""
+
+    suite: Suite
+    text: str
+    """The rest of a sentence that begins with the service's name, as in "has failed its test …"."""
 
 
-class LowerFailure(NamedTuple):
-    """A test of a lower service that fails with the current code."""
+def lower_fact(options: TestOptions, failed: GradedItem, failure: Failure, record: Record) -> LowerFact | None:
+    """Return a fact about a service that the failed test's service uses, if there is one. This run's come first."""
+    below = _own_services_below(options, failed.suite)
+    if not below:
+        return None
+    return (
+        _stopped_in(options.course, below, failure.finding)
+        or _decided_twice(options.course, below[0], failure)
+        or _failed_own_test(options, below, failed, record)
+    )
 
-    test: GradedItem
-    world: World
-    headline: str
-    may_be_the_cause: bool
+
+def _stopped_in(course: Course, below: list[Suite], finding: Finding) -> LowerFact | None:
+    """Find out whether a server has stopped in the code of a lower service, or has reached unwritten code there."""
+    if finding.unwritten:
+        file, text = finding.unwritten.file, "is not finished."
+    elif finding.symptom == "stop":
+        file, text = finding.origin.rpartition(":")[0], "has the line at which the server stopped."
+    else:
+        return None
+    suites = {suite.name: suite for suite in course.suites}
+    named = [suites[part] for part in Path(file).with_suffix("").parts if part in suites] if file else []
+    return LowerFact(named[-1], text) if named and named[-1] in below else None
 
 
-class LowerServices:
-    """The student's own services below the test `failed`, whose failure is `finding`."""
+def _decided_twice(course: Course, lowest: Suite, failure: Failure) -> LowerFact | None:
+    try:
+        _, trace = events.read(Path(failure.folder) / events.FILE)
+    except (OSError, events.UnreadableTrace):
+        return None
+    double = first_double_decision(trace, course, lowest.package)
+    return LowerFact(lowest, f"has decided twice in this run: {double}.") if double else None
 
-    def __init__(self, options: TestOptions, failed: GradedItem, finding: Finding, record: Record) -> None:
-        self._options = options
-        self._failed = failed
-        self._finding = finding
-        self._record = record
-        self._tests: dict[Suite, list[GradedItem]] = {}
-        """The tests of each lower service in learning order, the lowest service first."""
-        course = options.course
-        for lower in _own_services_below(options, failed.suite):
-            with suppress(BadUsage):  # the course has none of its tests
-                tests = in_learning_order(course, select(course, [lower.name], original=options.original))
-                tests = [test for test in tests if test.suite == lower]  # a lab may have the name of its first suite
-                if due := [test for test in tests if not _comes_after(test, failed)]:
-                    self._tests[lower] = due
 
-    def failure(self) -> LowerFailure | None:
-        """Return the first known failure of the lowest service that has one. A possible cause comes before others."""
-        failures = []
-        for tests in self._written().values():
-            for test in tests:
-                if world := self._record.failing_world(test):
-                    verdict = self._record.verdict(test, world)
-                    may_be_the_cause = self._is_basic(test) and self._can_explain(test, verdict)
-                    failures.append(LowerFailure(test, world, verdict.headline, may_be_the_cause))
-        return min(failures, key=lambda failure: not failure.may_be_the_cause, default=None)
-
-    def _is_basic(self, test: GradedItem) -> bool:
-        return test is self._tests[test.suite][0] or (test.grade.is_original and self._is_early(test))
-
-    def _is_early(self, test: GradedItem) -> bool:
-        stages = sorted({other.position.stage for other in self._tests[test.suite]})
-        return test.position.stage in stages[:FIRST_STAGES]
-
-    def _can_explain(self, test: GradedItem, lower: Verdict) -> bool:
-        upper = self._finding
-        if lower.symptom == "stop":
-            return False
-        if self._breaks_rule_of(test):
-            return True
-        if upper.symptom == "hang":
-            return not upper.subject.is_busy
-        return upper.symptom == "wrong" and bool(upper.subject.values or upper.proof) and lower.symptom != "hang"
-
-    def _breaks_rule_of(self, lower: GradedItem) -> bool:
-        """Whether the failed check is mainly about a rule of this test, and its own test is not about that rule."""
-        rules, upper = self._finding.subject.rules, self._failed
-        is_same_lab = lower.suite.lab == upper.suite.lab
-        return is_same_lab and bool(rules) and rules[0] in set(lower.grade.rules) - set(upper.grade.rules)
-
-    def not_passed(self) -> list[Suite]:
-        """Return the services that have not passed all their tests with the current code."""
-        return [suite for suite, tests in self._written().items() if not all(map(self._record.has_passed, tests))]
-
-    def _written(self) -> dict[Suite, list[GradedItem]]:
-        """Return the tests, without those that reach unwritten code, and without services that are not begun.
-
-        Such code is not the cause, because the upper service would have stopped there, too.
-        """
-        return {
-            suite: [test for test in tests if not self._is_unwritten(test)]
-            for suite, tests in self._tests.items()
-            if not self._is_unwritten(tests[0])
-        }
-
-    def _is_unwritten(self, test: GradedItem) -> bool:
-        verdicts = (self._record.verdict(test, world) for world in WORLDS)
-        return any(verdict.is_unwritten and verdict.code == self._record.code(test) for verdict in verdicts)
-
-    def simulate_first_stages(self, progress: Callable[[str], object]) -> None:
-        """Simulate the tests that have no result with the current code, until the time is over."""
-        tests = [test for test in self._untried() if self._is_worth_running(test)]
-        if not tests:
-            return
-        progress(f"checking {' and '.join(dict.fromkeys(test.suite.name for test in tests))}")
-        try:
-            used_packages = {test.suite.package for test in tests}
-            go = {package: simulated_program(self._options, package, progress) for package in used_packages}
-        except (BuildFailed, NotBuilt):
-            return
-        with SimWorker() as worker:
-            worker.deadline = awake_clock.now() + MAX_SECONDS
-            for test in tests:
-                if self._is_worth_running(test):
-                    self._simulate(worker, test, go[test.suite.package])
-
-    def _simulate(self, worker: SimWorker, test: GradedItem, go: GoProgram | None) -> None:
-        """Run a test with one seed, and record its verdict. After the worker's deadline, nothing runs."""
-        for outcome in worker.run(job_for(test, self._options, [1], go=go, failed_twice=False)):
-            if outcome.status == "passed":
-                self._record.add_first_seed(test, None)
-            elif outcome.status == "failed":
-                self._record.add_first_seed(test, failure_of(test, outcome))
-
-    def _is_worth_running(self, test: GradedItem) -> bool:
-        """Whether the test's service is begun, and its failure would be shown in place of the one that is known."""
-        services = list(self._written())
-        failure = self.failure()
-        if failure and failure.may_be_the_cause:
-            services = services[: services.index(failure.test.suite)]
-        return test.suite in services and (failure is None or self._is_basic(test))
-
-    def _untried(self) -> list[GradedItem]:
-        """Return the tests to simulate, the basic ones first. The services take turns, so that each gets some time."""
-        by_service = []
-        for suite, tests in self._tests.items():
-            if self._can_simulate(suite):
-                early = filter(self._is_early, tests)
-                by_service.append([test for test in early if _is_quick(test) and not self._has_result(test)])
-        in_turns = [test for turn in zip_longest(*by_service) for test in turn if test]
-        return sorted(in_turns, key=lambda test: not self._is_basic(test))
-
-    def _has_result(self, test: GradedItem) -> bool:
-        return any(self._record.verdict(test, world).code == self._record.code(test) for world in WORLDS)
-
-    def _can_simulate(self, suite: Suite) -> bool:
-        """Whether a simulation is safe and quick. It has no sandbox, and its first build of Go takes a minute."""
-        options = self._options
-        if options.sandbox:
-            return False
-        command = commands(options.course, options.submission).get(suite.package) if options.submission else None
-        return command is None or (bool(command.kit) and "sim" in options.worlds)
+def _failed_own_test(options: TestOptions, below: list[Suite], failed: GradedItem, record: Record) -> LowerFact | None:
+    for suite in below:
+        tests = all_tests_of(options.course, suite.name, options.original)
+        for test in in_learning_order(options.course, tests):
+            if test.suite != suite:  # a lab may have the name of its first suite
+                continue
+            world = record.failing_world(test)
+            # The failed test has not reached unwritten code, so it does not need that part.
+            if world and not record.verdict(test, world).is_unwritten and not _comes_after(test, failed):
+                return LowerFact(suite, f'has failed its test "{test.grade.title}" with this code.')
+    return None
 
 
 def _own_services_below(options: TestOptions, upper: Suite) -> list[Suite]:
-    """Return the lower services that the submission has.
+    """Return the lower services that the submission has, the lowest first.
 
     The reference solution stands in for a missing lab. And a solution of the original course has a folder for each of
     its services, but none for `paxosrsm`.
@@ -198,7 +97,3 @@ def _own_services_below(options: TestOptions, upper: Suite) -> list[Suite]:
 def _comes_after(test: GradedItem, other: GradedItem) -> bool:
     """Whether a test is in a later stage of the same lab. Lab 2 returns to Paxos in its last stage."""
     return test.suite.lab == other.suite.lab and test.position.stage > other.position.stage
-
-
-def _is_quick(test: GradedItem) -> bool:
-    return not (test.grade.long or test.has_episodes or test.combines_faults)

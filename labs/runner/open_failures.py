@@ -31,7 +31,6 @@ from labs.scoring.results import Attempt, Failure
 from labs.support.paths import runs_folder
 from labs.support.run_pruning import RECORDS_FOLDER, RecordedFolders
 from labs.support.text import shown_part
-from labs.traces.events import Symptom
 
 MAX_RECORDS: Final = 100
 """Each archive that is tested leaves a record. Beyond this number, the oldest without an open failure go first."""
@@ -68,10 +67,6 @@ class Verdict(msgspec.Struct, omit_defaults=True):
     """The code of the last result. Empty if the test has never run."""
     failure: str = ""
     """A text that is equal for runs that fail in the same way. Empty once the test counts as fixed."""
-    headline: str = ""
-    """The most important line of the last failure's message."""
-    symptom: Symptom = ""
-    """The symptom of that failure."""
     failed_code: list[str] = []
     failed_runs: list[FailedRun] = []
     """The newest one first. Real processes have none, because there a seed repeats nothing."""
@@ -100,8 +95,7 @@ class Verdict(msgspec.Struct, omit_defaults=True):
 
     def add_failure(self, code: str, failure: Failure, run: SimRun | None) -> None:
         """Note a failure. `run` is None in real processes."""
-        self.code, self.failure, self.headline = code, _signature(failure), headline(failure.message)
-        self.symptom = failure.finding.symptom
+        self.code, self.failure = code, _signature(failure)
         self.folder = _in_runs(failure.folder) or self.folder
         self.failed_code = [code, *(other for other in self.failed_code if other != code)][:MAX_FAILED_VERSIONS]
         if run is not None:
@@ -231,11 +225,6 @@ class Record:
         runs = self.verdict(test, "sim").open_runs
         return runs if "sim" in (world, self.failing_world(test)) else [run for run in runs if run.seed != 1]
 
-    def has_passed(self, test: GradedItem) -> bool:
-        """Whether the test has passed with the current code in one world, and has failed with it in none."""
-        code = self.code(test)
-        return not self.failing_world(test) and any(self.verdict(test, world).passes(code) for world in WORLDS)
-
     def runs_to_repeat(self, test: GradedItem) -> list[SimRun]:
         """Return the runs in which a test has failed, except those that the user's `--seed` or `--episode` excludes."""
         options = self._options
@@ -284,16 +273,6 @@ class Record:
             verdict.add_pass(self.code(test), repeated)
         elif world == "sim" and repeated:  # otherwise, one episode that passes says nothing about the others
             verdict.add_pass(self.code(test), repeated)
-
-    def add_first_seed(self, test: GradedItem, failure: Failure | None) -> None:
-        """Save the result of simulating a test with seed 1 alone."""
-        with self._updating():
-            verdict = self.verdict(test, "sim")
-            if failure:
-                verdict.add_failure(self.code(test), failure, SimRun(1))
-            else:
-                verdict.passed_seeds = 1, 1
-                verdict.add_pass(self.code(test), [SimRun(1)])
 
     def add_shown(self, test: GradedItem, attempt: Attempt) -> None:
         """Save which failure the last screen shows. Its program may be shorter than the one that has failed first."""

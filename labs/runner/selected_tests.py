@@ -8,6 +8,7 @@ from labs.catalogue.discovery import warn_once
 from labs.catalogue.graded_item import GradedItem
 from labs.catalogue.selection import default_labs, select
 from labs.cluster.programs import is_program
+from labs.course import Course
 from labs.course.submission import CONFIG_FILE as LAB_TOML
 from labs.course.submission import (
     check_given_files,
@@ -85,3 +86,11 @@ def _check_language(options: TestOptions, items: list[GradedItem]) -> None:
         raise BadUsage("--coverage works only for Python: leave it out for a solution in Go")
     if "sim" in options.worlds and is_go:
         toolchain(options.builds, warn_once, options.submission)
+
+
+def all_tests_of(course: Course, name: str, original: bool = False) -> list[GradedItem]:
+    """Return all tests of a lab or a suite, which the user may not have selected. If they have an error, return none."""
+    try:
+        return select(course, [name], original=original)
+    except BadUsage:
+        return []

@@ -49,12 +49,6 @@ def _short_value(quoted: re.Match[str]) -> str:
     )
 
 
-def without_traceback(message: str) -> str:
-    """Leave out a Python traceback that follows in a paragraph of its own."""
-    failure, heading, steps = message.partition(_PROGRAM)
-    return failure.partition(f"\n\n{_TRACEBACK}")[0] + heading + steps
-
-
 def with_program(message: str, steps: Sequence[str]) -> str:
     """Add the steps of a generated scenario to the message of its failure."""
     return "\n  ".join([message + _PROGRAM, *steps])

@@ -1,7 +1,7 @@
 """The results of tests, as they are written to `attempts.jsonl` and `result.json`."""
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path, PurePosixPath
 from typing import Final, Literal, TypeVar
 
@@ -27,7 +27,7 @@ STATUSES_WORST_FIRST: Final[tuple[Status, ...]] = ("error", "failed", "inconclus
 _WORST_REPEAT_FIRST: Final[tuple[RepeatStatus, ...]] = ("failed", "inconclusive", "passed", "")
 
 SEED_SEARCH_HINT: Final = "Real processes do not repeat exactly. To look for a seed that fails every time:"
-HINT_PREFIX: Final = "Hint:"
+HINT_PREFIX: Final = "This test looks for"
 
 
 class Failure(msgspec.Struct, frozen=True):
@@ -45,7 +45,7 @@ class Failure(msgspec.Struct, frozen=True):
     where: str = ""
     """The line of the test that failed, as `at file:line: text`."""
     catches: str = ""
-    """The hint: a mistake that is known to cause such a failure, or "". Earlier releases added the rules' numbers."""
+    """The hint: the mistakes that the failed check looks for, or "". Earlier releases added the rules' numbers."""
     logs: dict[str, str] = {}
     """The last lines of the servers' logs, by server. Only servers that wrote something themselves are included."""
     hang_report: str = msgspec.field(default="", name="stuck")
@@ -73,16 +73,31 @@ class Failure(msgspec.Struct, frozen=True):
     steps: int = 0
     """The length of a simulated run, in steps of the event loop."""
     rules: list[str] = []
-    """The rules that the failed check is about, the most specific first, each as a line such as "Rule B3: …"."""
+    """The rules that the failed check is about, each as "Rule B3" or with its statement, as "Rule B3: …"."""
 
     def text(self) -> str:
-        """Return the whole failure as plain text."""
+        """Return the failure as plain text, without the hint."""
         logs = [f"--- {name}\n{tail}" for name, tail in self.logs.items()]
-        hint = f"{HINT_PREFIX} {self.catches}" if self.catches else ""
         search = f"{SEED_SEARCH_HINT} {self.search}" if self.search else ""
-        parts = [self.message, self.where, *self.rules, hint, self.hang_report, *logs]
+        parts = [self.message, self.where, rules_line(self.rules), self.hang_report, *logs]
         parts += [self.rerun_note, f"files:  {self.folder}", f"replay: {self.replay}", search]
         return "\n".join(part for part in parts if part)
+
+
+def quoted_rule(rules: Sequence[str]) -> str:
+    """If a failure has exactly one of `Failure.rules`, and its statement, return that line. Otherwise return ""."""
+    return rules[0] if len(rules) == 1 and ":" in rules[0] else ""
+
+
+def cited_rules(rules: Sequence[str]) -> str:
+    """Return the numbers of some `Failure.rules`, as in "rules A2, A3"."""
+    numbers = [line.partition(":")[0].removeprefix("Rule ") for line in rules]
+    return f"rule {numbers[0]}" if len(numbers) == 1 else f"rules {', '.join(numbers)}"
+
+
+def rules_line(rules: Sequence[str]) -> str:
+    """Return a line that quotes or cites some `Failure.rules`, or "" if there are none."""
+    return quoted_rule(rules) or (f"See {cited_rules(rules)} of the assignment." if rules else "")
 
 
 class Attempt(msgspec.Struct):

@@ -235,9 +235,9 @@ class Display:
                 details += f", {len(attempt.failed_seeds)} failed"
         episodes_run, known_episodes = attempt.episodes
         if known_episodes:
-            details += f", {pluralize(episodes_run, 'episode')}"
+            details += f", {pluralize(episodes_run, 'fault')} tried"
         if attempt.missed_episodes:
-            details += f", {attempt.missed_episodes} more not triggered"
+            details += f", {attempt.missed_episodes} more not injected"
         self._console.print(
             Text.assemble(
                 (f"{attempt.status:12}", STATUS_COLOURS[attempt.status]),
@@ -285,8 +285,12 @@ class Display:
     def _show_step(self, explaining: Explaining) -> None:
         if self._status is None:
             self.close()
-            if explaining.is_search:  # the user can read the message during the search
+            if explaining.is_search and not self._console.is_terminal:
                 self._announce()
             self._status = self._animations.enter_context(animated(self._console.status(explaining.step)))
-        can_skip = explaining.is_search and gets_ctrl_c(self._console)
-        self._status.update(f"{explaining.step} (Ctrl-C skips this)" if can_skip else explaining.step)
+        step = Text(explaining.step)
+        if explaining.is_search and gets_ctrl_c(self._console):
+            step.append(" (Ctrl-C skips this)")
+        if explaining.is_search and (first := self._first_failure()):  # the user can read it during the search
+            step = Text.assemble(step, "\n", failure_text.notice(first))
+        self._status.update(step)

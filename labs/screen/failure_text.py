@@ -1,17 +1,15 @@
-"""A failure as rows of the terminal: in full, shortened to the room that is left, or as an entry of a list."""
+"""A failure as rows of the terminal, or as an entry of a list."""
 
-import re
 import textwrap
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Final
 
 from rich.console import Console
 from rich.text import Text
 
-from labs.scoring.failure_headlines import headline, without_traceback
-from labs.scoring.results import HINT_PREFIX, Attempt, Failure
-from labs.screen.screen_rows import Room
+from labs.scoring.failure_headlines import headline
+from labs.scoring.results import HINT_PREFIX, Attempt, Failure, cited_rules, quoted_rule
 from labs.support.paths import display_path, root
 
 INDENT: Final = "  "
@@ -20,107 +18,63 @@ MAX_OTHER_FAILURES: Final = 8
 """At most this many other failures are listed."""
 MAX_ROWS_PER_OTHER_FAILURE: Final = 3
 """Each of them gets at most this many rows. One is too few: the end of a message often names the cause."""
-MIN_MESSAGE_ROWS: Final = 3
-"""A message keeps this many rows, however small the terminal is."""
-MIN_WAITING_ROWS: Final = 4
-"""This many rows of a hang's report come before the story. They have the lines at which the servers wait."""
-MIN_STORY_ROWS: Final = 4
-"""The end of a story is shown only if it gets this many rows."""
-_STORY_TIME: Final = re.compile(r" *\d+\.\d+  ")
-
-
-class ShortFailure(NamedTuple):
-    """What a small terminal has room for."""
-
-    evidence: list[Text]
-    commands: list[Text]
 
 
 def notice(attempt: Attempt, label: str = "First failure") -> Text:
-    """Return the title and the headline of a failure, to be shown while the run goes on."""
+    """Return the headline of a failure and its test, to be shown while the run goes on."""
     assert attempt.failure
-    return Text.assemble((f"{label}: ", "bold red"), f"{attempt.title}\n{INDENT}{headline(attempt.failure.message)}")
+    text = f'{headline(attempt.failure.message)}\n{INDENT}in the test "{attempt.title}"'
+    return Text.assemble((f"{label}: ", "bold red"), text)
 
 
-def format_full(console: Console, failure: Failure, is_simplified: bool) -> list[Text]:
-    """Return the message of a failure with all its details. Without a story, these are the ends of the logs."""
-    rows = [*_rows(console, failure.message), *_rows(console, failure.where, "dim")]
-    rows += [*_rows(console, "\n".join(failure.rules)), *_hint(console, failure)]
+def format_failure(console: Console, attempt: Attempt, in_detail: bool, has_hint: bool) -> list[Text]:
+    """Return the message of a failure, its test, and its evidence. Without a story, that is the ends of the logs."""
+    failure = attempt.failure
+    assert failure
+    rows = [*_message(console, failure.message), *format_test(console, attempt)]
+    if in_detail:
+        rows += _rows(console, failure.where, "dim", indent="")
+    if has_hint and failure.catches:
+        rows += _rows(console, f"{HINT_PREFIX} {failure.catches}", "italic", indent="")
     if failure.hang_report:
         rows += [Text(), *_rows(console, failure.hang_report)]
-    rows += [*_section(console, failure.story), *_logs(console, failure)]
-    rows += [*_section(console, failure.table), *_rows(console, failure.rerun_note)]
-    if is_simplified:
-        rows += _rows(console, f"This is a simpler run than that of seed {failure.seed}, whose message differs.", "dim")
-    return [*rows, _files(failure)]
+    rows += _section(console, failure.story)
+    if in_detail or not failure.story:
+        rows += _logs(console, failure)
+    return [*rows, *_section(console, failure.table), *_rows(console, failure.rerun_note)]
 
 
-def main_evidence(console: Console, failure: Failure, room: Room) -> list[Text]:
-    """Return the rows that `format_shortened` places first. The story is among them only if all of it fits."""
-    first_waits = _rows(console, failure.hang_report)[:MIN_WAITING_ROWS]
-    rows = [*_message(console, failure), *_first_rule(console, failure), *first_waits]
-    with_story = [*rows, *_story(console, failure)]
-    return with_story if room.fits(with_story) else rows
+def format_test(console: Console, attempt: Attempt) -> list[Text]:
+    """Return the title of a failed test, with the rules that its failed check is about."""
+    rules = attempt.failure.rules if attempt.failure else []
+    if quote := quoted_rule(rules):
+        return _rows(console, f'in the test "{attempt.title}"\n{quote}', indent="")
+    numbers = f" ({cited_rules(rules)})" if rules else ""
+    return _rows(console, f'in the test "{attempt.title}"{numbers}', indent="")
 
 
-def format_shortened(console: Console, failure: Failure, room: Room, commands: list[Text]) -> ShortFailure:
-    """Return the parts of a failure that fit into the room, and its `commands` if they fit, too.
-
-    The parts get their rows in the order of their importance. That differs from their order on the screen.
-    """
-    all_waits, whole_story = _rows(console, failure.hang_report), _story(console, failure)
-    rule = room.take(_first_rule(console, failure))
-    first_waits = all_waits[:MIN_WAITING_ROWS]
-    message = room.take_all(_cut_middle(_message(console, failure), room.rows - len(first_waits)))
-    waits = room.take_first(first_waits)
-    story = room.take(whole_story)
-    hint = room.take(_hint(console, failure))
-    commands = room.take(commands)
-    waits += room.take_first(all_waits[len(waits) :])
-    files = [] if failure.debug else room.take([_files(failure)])  # without the debugger, the logs matter more
-    story = story or room.take(_end_of_story(whole_story, room.rows))
-    where = room.take(_rows(console, failure.where, "dim"))
-    other_rules = room.take(_rows(console, "\n".join(failure.rules[1:]))) if rule else []
-    logs = room.take(_logs(console, failure))
-    table = room.take(_section(console, failure.table))
-    return ShortFailure([*message, *where, *rule, *other_rules, *hint, *waits, *story, *logs, *table, *files], commands)
+def format_notes(console: Console, notes: list[str]) -> list[Text]:
+    """Return the rows of sentences that stand out from a failure."""
+    return _rows(console, "\n".join(notes), "yellow", indent="")
 
 
-def _message(console: Console, failure: Failure) -> list[Text]:
-    return _rows(console, without_traceback(failure.message))
+def format_reminder(console: Console, attempt: Attempt) -> list[Text]:
+    """Return the message once more, for the end of a long failure. Of a long message, return only the headline."""
+    assert attempt.failure
+    message = _message(console, attempt.failure.message)
+    if len(message) > console.height // 2:
+        message = _message(console, headline(attempt.failure.message))
+    return [*message, *format_test(console, attempt)]
 
 
-def _first_rule(console: Console, failure: Failure) -> list[Text]:
-    return _rows(console, failure.rules[0]) if failure.rules else []
+def fits(console: Console, lines: list[Text]) -> bool:
+    """Whether the terminal can show these lines above the shell's prompt. A long line takes several rows."""
+    return sum(1 + max(0, line.cell_len - 1) // console.width for line in lines) < console.height
 
 
-def _story(console: Console, failure: Failure) -> list[Text]:
-    return _section(console, failure.story)[1:]  # without the empty row
-
-
-def _files(failure: Failure) -> Text:
-    return Text(f"files   {display_path(Path(failure.folder))}")
-
-
-def _cut_middle(message: list[Text], rows: int) -> list[Text]:
-    """Shorten a message to this many rows. Its end stays, because there a traceback has the line and the error."""
-    rows = max(rows, MIN_MESSAGE_ROWS)
-    if len(message) <= rows:
-        return message
-    at_start = rows // 2
-    at_end = rows - at_start - 1
-    return [*message[:at_start], Text(f"{INDENT}…"), *message[-at_end:]]
-
-
-def _end_of_story(story: list[Text], rows: int) -> list[Text]:
-    """Return the last rows of a story that is too long, below a line that says so. Return none if too few fit."""
-    if not story or rows < MIN_STORY_ROWS:
-        return []
-    end = story[1 - rows :]
-    while len(end) > 1 and not _STORY_TIME.match(end[0].plain):  # do not begin within a line that was wrapped
-        del end[0]
-    earlier_rows = len(story) - len(end) - 1
-    return [Text(f"{INDENT}What happened last (the details have {earlier_rows} earlier rows):", "bold"), *end]
+def _message(console: Console, message: str) -> list[Text]:
+    first_line, _, rest = message.partition("\n")
+    return [*_rows(console, first_line, "bold red", indent=""), *_rows(console, rest, indent="")]
 
 
 def format_others(console: Console, failed: Sequence[Attempt]) -> list[Text]:
@@ -156,14 +110,8 @@ def _name(attempt: Attempt) -> str:
     return f"{display_path(root() / file)}::{name}"
 
 
-def _hint(console: Console, failure: Failure) -> list[Text]:
-    return _rows(console, f"{HINT_PREFIX} {failure.catches}", "italic") if failure.catches else []
-
-
 def _logs(console: Console, failure: Failure) -> list[Text]:
-    """Return the ends of the servers' logs, unless the failure has a story."""
-    logs = {} if failure.story else failure.logs
-    return [row for name, tail in logs.items() for row in _section(console, [f"{name} wrote", tail])]
+    return [row for name, tail in failure.logs.items() for row in _section(console, [f"{name} wrote", tail])]
 
 
 def _section(console: Console, lines: list[str]) -> list[Text]:
@@ -173,18 +121,19 @@ def _section(console: Console, lines: list[str]) -> list[Text]:
     return [Text(), *_rows(console, lines[0], "bold"), *_rows(console, "\n".join(lines[1:]))]
 
 
-def _rows(console: Console, text: str, style: str = "") -> list[Text]:
+def _rows(console: Console, text: str, style: str = "", indent: str = INDENT) -> list[Text]:
     """Wrap and indent a text. The paths in a traceback become relative, so that they fit into a row."""
     if not text:
         return []
     text = text.replace(f'File "{Path.cwd()}/', 'File "')
-    rows = [row for line in text.split("\n") for row in _wrapped(console, line.expandtabs())]
-    return [Text(f"{INDENT}{row}".rstrip(), style) for row in rows]
+    rows = [
+        row for line in text.split("\n") for row in _wrapped(console, line.expandtabs(), console.width - len(indent))
+    ]
+    return [Text(f"{indent}{row}".rstrip(), style) for row in rows]
 
 
-def _wrapped(console: Console, line: str) -> list[str]:
+def _wrapped(console: Console, line: str, width: int) -> list[str]:
     """Wrap a line. If it is indented, as in a stack, its further rows are indented more."""
-    width = console.width - len(INDENT)
     first, *rest = (row.plain for row in Text(line).wrap(console, width))
     depth = len(line) - len(line.lstrip(" "))
     if not rest or not depth:

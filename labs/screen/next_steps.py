@@ -2,7 +2,6 @@
 
 import os
 import shlex
-import textwrap
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import cached_property
@@ -15,14 +14,12 @@ from labs.catalogue.graded_item import GradedItem
 from labs.course.manifest import Suite
 from labs.course.submission import SubmissionCommand, commands
 from labs.runner import repeat_commands
-from labs.runner.lower_services import LowerFailure
 from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions
 from labs.scoring.results import SEED_SEARCH_HINT, Failure
 from labs.support.paths import command, display_path
-from labs.support.text import printable_line
 
-RACE_HINT: Final = "A data race can fail a test in real processes alone. To look for one:"
+RACE_HINT: Final = "The simulation cannot see data races. To look for them:"
 
 
 class NextSteps:
@@ -39,21 +36,43 @@ class NextSteps:
         page = Path(self._options.submission or "", self._options.course.known[lab].package, "README.md")
         return [Text(f"read    stage {stage} in {display_path(page)}")] if stage and os.path.isfile(page) else []
 
-    def tools(self, failure: Failure, folder: Path) -> dict[str, str]:
-        """Return the commands for the diagram and the debugger, by their labels. `folder` is that of the run."""
-        if self._record.is_saved:
-            show, debug = f"{command()} show", f"{command()} debug"
-        else:  # the plain commands would take another run
-            show, debug = f"{command()} show {shlex.quote(display_path(folder))}", failure.debug
-        return {"diagram": show, "debug": debug} if failure.debug else {"diagram": show}
+    def replay(self, failure: Failure) -> list[Text]:
+        """Return the command that repeats the run of a failure."""
+        return [Text(f"replay  {failure.replay}", "bold")] if failure.replay else []
 
-    def searches(self, test: GradedItem, failure: Failure, world: str) -> list[Text]:
-        """Return the commands that look for the cause of a failure in real processes."""
-        lines = [Text(SEED_SEARCH_HINT), Text(f"search  {failure.search}")] if failure.search else []
+    def main_commands(self, failure: Failure, folder: Path) -> list[Text]:
+        """Return two lines: the replay, and where to see more. `folder` is that of the run."""
+        more = self._show(folder)
+        if failure.search:
+            more += f"   or, to find a seed that fails:   {failure.search}"
+        elif failure.debug and self._record.is_saved:
+            more += f"   or   {command()} debug"
+        return [*self.replay(failure), Text(f"more    {more}")]
+
+    def all_commands(self, test: GradedItem, failure: Failure, world: str, folder: Path) -> list[Text]:
+        """Return the lines for the details: the files of a failure, and each command that can show more about it."""
+        lines = [Text(f"files   {display_path(Path(failure.folder))}")]
+        if not test.is_generated:
+            lines += self.page(test.suite.lab, test.position.stage)
+        lines.append(Text(f"diagram {self._show(folder)}"))
+        if failure.debug:
+            lines.append(Text(f"debug   {failure.debug}"))
+        lines += self.replay(failure)
+        if failure.search:
+            lines += [Text(SEED_SEARCH_HINT), Text(f"search  {failure.search}")]
         may_be_race = failure.finding.server_error not in ("unwritten", "breakpoint") and failure.cause != "not loaded"
         if world == "process" and may_be_race and self._record.failing_world(test) != "sim":
             lines += self.race(test, test.key, RACE_HINT)
         return lines
+
+    def _show(self, folder: Path) -> str:
+        if self._record.is_saved:
+            return f"{command()} show"
+        return f"{command()} show {shlex.quote(display_path(folder))}"  # the plain command would take another run
+
+    def suite(self, suite: Suite) -> Text:
+        """Return the command that tests a service."""
+        return Text(f"test    {self._test_command([suite.name], self._options.world)}", "bold")
 
     def race(self, test: GradedItem, target: str, reason: str) -> list[Text]:
         """If the test's service is in Go, return `reason` and the command that runs `target` with the race detector."""
@@ -61,42 +80,6 @@ class NextSteps:
         if self._options.race or not (program and program.kit):
             return []
         return [Text(reason), Text(f"race    {self._test_command([target])} --race")]
-
-    def lower_cause(self, failure: LowerFailure, upper: str, width: int) -> list[Text]:
-        """Lead to a failure that may be the cause of one in the suite `upper`."""
-        name = failure.test.suite.name
-        heading = Text(f"The cause may be in {name}, which {upper} uses. It fails a basic test:", "bold yellow")
-        summary = printable_line(f"{failure.test.grade.title}: {failure.headline}")
-        rows = textwrap.wrap(summary, width, initial_indent="  ", subsequent_indent="  ", max_lines=2, placeholder=" …")
-        return [heading, *map(Text, rows), Text(f"test    {self._test_command([name], failure.world)}", "bold")]
-
-    def lower_aside(self, failure: LowerFailure, width: int) -> list[Text]:
-        """Mention a failure of a lower service that is unlikely to be the cause."""
-        name = failure.test.suite.name
-        note = Text(f"Perhaps unrelated: {name} fails, too: {failure.test.grade.title}", "yellow")
-        note.truncate(width, overflow="ellipsis")
-        return [note, Text(f"test    {self._test_command([name], failure.world)}")]
-
-    def lower_untested(self, suites: Sequence[Suite], upper: str) -> list[Text]:
-        """Give the command for these services below the suite `upper`, if there are any."""
-        if not suites:
-            return []
-        note = Text(f"The services below {upper} are not fully tested with this code:", "yellow")
-        return [note, Text(f"test    {self._test_command([suite.name for suite in suites], self._options.world)}")]
-
-    def unwritten_below(self, test: GradedItem, failure: Failure) -> list[Text]:
-        """If a test has reached unwritten code in the folder of a lower service, lead to that service."""
-        code = failure.finding.unwritten
-        for lower in self._options.course.suites_below(test.suite):
-            if code and lower.name in Path(code.file).parts:
-                advice = Text(f"That is in {lower.name}, which {test.suite.name} uses. Begin there:", "bold yellow")
-                return [advice, Text(f"test    {self._test_command([lower.name], self._options.world)}", "bold")]
-        return []
-
-    def earlier_stage(self, lab: str, stage: int) -> list[Text]:
-        """Lead to a stage that a run in real processes has not finished."""
-        line = Text(f"But test stage {stage} first, because it has not finished:", "yellow")
-        return [line, self._stage_command(lab, stage)]
 
     # --- after a run without a failure -------------------------------------------------------------------------------
 

@@ -7,7 +7,7 @@ from typing import Final
 from rich.table import Table
 from rich.text import Text
 
-from labs.scoring.points import ESSENTIAL_RULE, by_suite, cap_explanations, max_points, percent, total
+from labs.scoring.points import ESSENTIAL_RULE, max_points, percent, total
 from labs.scoring.results import Attempt, Status, TestResult, remarks, summarise
 from labs.scoring.server_errors import find_unimplemented
 from labs.support.text import pluralize
@@ -26,18 +26,9 @@ def total_points(label: str, results: list[TestResult]) -> Text:
     return Text.assemble((f"{label} {total(results):g}/{max_points(results):g} points", "bold"))
 
 
-def points_of_lab(label: str, results: list[TestResult]) -> list[Text]:
-    """Return a line with the points of a lab and its suites, and one for each limit by an essential test."""
-    line = total_points(label, results)
-    scores = [f"{score.suite} {score.points:g}/{score.max_points:g}" for score in by_suite(results)]
-    if len(scores) > 1:
-        line.append(f" ({', '.join(scores)})")
-    return [line, *(Text(f"{limit}.", "yellow") for limit in cap_explanations(results))]
-
-
-def out_of_100(lab: str, selected: list[TestResult]) -> Text:
-    """Return a line with the points of a lab, scaled so that the selected tests give 100."""
-    return Text(f"{lab}, original tests: {percent(total(selected), max_points(selected)):g} out of 100", "bold")
+def out_of_100(selected: list[TestResult]) -> str:
+    """Return the points, scaled so that the selected tests give 100."""
+    return f"{percent(total(selected), max_points(selected)):g} out of 100"
 
 
 def seeds(attempts: list[Attempt]) -> str:
@@ -53,13 +44,14 @@ def seeds(attempts: list[Attempt]) -> str:
 
 def sweeps(ran: int, missed: int, known: int) -> str:
     """Say how many episodes the sweeps have run, and how many more were not triggered. Empty if there are none."""
+    tests = "The tests that stop each kind of message"
     if ran == known:
-        return f"The sweeps ran all their {known:,} episodes." if known else ""
-    line = f"The sweeps ran {ran:,} of their {known:,} episodes."
+        return f"{tests} tried all their {known:,} faults." if known else ""
+    line = f"{tests} tried {ran:,} of their {known:,} faults."
     if missed:
-        line += f" Another {missed:,} could not be triggered."
+        line += f" Another {missed:,} could not be injected."
     if ran + missed < known:
-        line += " More seeds run the next ones."
+        line += " More seeds try the next ones."
     return line
 
 

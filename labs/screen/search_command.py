@@ -62,7 +62,7 @@ def _check(options: TestOptions) -> None:
         if getattr(options, option) is not None:
             raise BadUsage(f"--{option} does not work with --for, because the number of runs depends on the time")
     if options.episode:
-        raise BadUsage("--for runs all episodes. To try one with many delays, use --episode with --seeds N")
+        raise BadUsage("--for does not work with --episode: use --seeds N")
     if options.coverage:
         raise BadUsage("--coverage does not work with --for: use --seeds N")
 

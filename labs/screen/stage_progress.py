@@ -1,7 +1,9 @@
-"""The state of each stage of a lab, as in `stages 1-5 pass   > stage 6: 14 passed, 4 failed   stage 7 fails`.
+"""The state of each stage of a lab, as in `stages ✓ 1-5,8  > 6: 14 of 18 tests passed  ✗ 7,9`.
+
+A sign stands before the numbers of stages, so that they cannot be read as numbers of tests.
 
 The row also has the stages that the run has left out, from the record of earlier runs. If the code has changed since
-then, the row says "before". A stage is missing if nothing in it fails, but some of its tests have never run.
+then, they follow after "older code". A stage is missing if nothing in it fails, but some of its tests have never run.
 """
 
 from collections.abc import Collection, Iterable
@@ -11,25 +13,43 @@ from typing import Final, Literal, get_args
 from rich.text import Text
 
 from labs.catalogue.graded_item import GradedItem
-from labs.course.manifest import Lab
+from labs.runner.finished_run import FinishedRun
 from labs.runner.open_failures import Record
-from labs.scoring.results import TestResult
-from labs.screen import points_summary
-from labs.screen.screen_rows import side_by_side
+from labs.runner.selected_tests import all_tests_of
+from labs.scoring.results import summarise
+from labs.support.text import pluralize
 
 State = Literal["fails", "failed before", "unknown", "passed before", "passes"]
 WORST_FIRST: Final[tuple[State, ...]] = get_args(State)
 """A stage has the first of these states that one of its tests has."""
-_PLURALS: Final = {"fails": "fail", "passes": "pass"}
-_STYLES: Final = {"fails": "red", "passes": "green"}
 
 
-def states_of_stages(tests: Iterable[GradedItem], record: Record, worlds: Collection[str]) -> dict[int, State]:
+def of_run(run: FinishedRun, record: Record) -> Text:
+    """Return the state of the stages of the lab to work on. It is empty if there is no such lab, or nothing is known."""
+    options, labs, failed = run.options, run.by_lab(), run.failed
+    if not failed and len(labs) > 1:
+        return Text()
+    lab = (failed or run.shown)[0].lab
+    selected = [item for item in run.items if item.suite.lab == lab and not item.is_generated]
+    if not selected or not options.course.known[lab].stages:  # generated scenarios say nothing about the stages
+        return Text()
+    states = _states_of_stages(
+        [*selected, *all_tests_of(options.course, lab, options.original)], record, options.worlds
+    )
+    if not failed or run.item_of(failed[0]) not in selected or not failed[0].stage:
+        return _row(states, "")
+    current = failed[0].stage
+    statuses = [summarise(attempts).status for attempts in labs[lab] if attempts[0].stage == current]
+    del states[current]
+    return _row(states, f"> {current}: {statuses.count('passed')} of {pluralize(len(statuses), 'test')} passed")
+
+
+def _states_of_stages(tests: Iterable[GradedItem], record: Record, worlds: Collection[str]) -> dict[int, State]:
     """Return the state of each stage that these tests belong to, by its number."""
     states: dict[int, State] = {}
     for test in tests:
-        stage = test.position.stage
-        states[stage] = min(_state(test, record, worlds), states.get(stage, "passes"), key=WORST_FIRST.index)
+        if stage := test.position.stage:
+            states[stage] = min(_state(test, record, worlds), states.get(stage, "passes"), key=WORST_FIRST.index)
     return states
 
 
@@ -44,33 +64,26 @@ def _state(test: GradedItem, record: Record, worlds: Collection[str]) -> State:
     return "passed before" if all(verdict.code for verdict in verdicts) else "unknown"
 
 
-def rows(lab: Lab, states: dict[int, State], current: int, results: list[TestResult], width: int) -> list[Text]:
-    """Return the row. `current` is the stage of the failure that is shown, or 0. `results` are those of this run."""
-    if not lab.stages:
-        return []
-    before = _pieces(states, range(1, current or len(lab.stages) + 1))
-    if not current:
-        return side_by_side(before, width)
-    after = _pieces(states, range(current + 1, len(lab.stages) + 1))
-    counts = points_summary.tally(result for result in results if result.stage == current)
+def _row(states: dict[int, State], current: str) -> Text:
+    def with_state(state: State, sign: str) -> str:
+        numbers = _ranges(sorted(stage for stage in states if states[stage] == state))
+        return f"{sign} {numbers}" if numbers else ""
 
-    def with_label(label: str) -> list[Text]:
-        return side_by_side([*before, Text.assemble((f"> {label}: ", "bold"), counts), *after], width)
-
-    with_title = with_label(f"stage {current}, {lab.stages[current - 1].title}")
-    without_title = with_label(f"stage {current}")
-    return with_title if len(with_title) == len(without_title) else without_title
+    older = f"{with_state('passed before', '✓')} {with_state('failed before', '✗')}".strip()
+    pieces = [
+        Text(with_state("passes", "✓"), "green"),
+        Text(current, "bold"),
+        Text(with_state("fails", "✗"), "red"),
+        Text(f"older code: {older}" if older else "", "dim"),
+    ]
+    row = Text("  ").join(piece for piece in pieces if piece)
+    return Text.assemble("stages ", row) if row else row
 
 
-def _pieces(states: dict[int, State], stages: range) -> list[Text]:
-    """Describe each series of stages that have the same state. Only the first piece has the word "stage"."""
-    pieces: list[Text] = []
-    for state, series in groupby(stages, lambda stage: states.get(stage, "unknown")):
-        if state == "unknown":
-            continue
-        first, *rest = series
-        words = f"{first}-{rest[-1]} {_PLURALS.get(state, state)}" if rest else f"{first} {state}"
-        if not pieces:
-            words = f"stages {words}" if rest else f"stage {words}"
-        pieces.append(Text(words, _STYLES.get(state, "dim")))
-    return pieces
+def _ranges(numbers: list[int]) -> str:
+    """Write ascending numbers as in "1-3,5"."""
+    ranges = []
+    for _, series in groupby(enumerate(numbers), lambda pair: pair[1] - pair[0]):
+        first, *rest = (number for _, number in series)
+        ranges.append(f"{first}-{rest[-1]}" if rest else str(first))
+    return ",".join(ranges)

@@ -8,7 +8,7 @@ from labs.course import Course
 from labs.story.server_groups import format_names
 from labs.support.moved_names import add_old_names
 from labs.traces.events import Event, Header, Subject
-from labs.traces.state_table import NO_SUBJECT, Cell, Column, truncate_line
+from labs.traces.state_table import NO_SUBJECT, PROCESS_COLUMN, Cell, Column, truncate_line
 from labs.traces.state_table_builder import Grid, TableFeed, TableHistory, build_table_history
 
 MAX_NUMBERED_COLUMNS: Final = 16
@@ -29,7 +29,7 @@ def table_at_failure(
     subject: Subject = NO_SUBJECT,
     servers: frozenset[str] = frozenset(),
 ) -> list[str]:
-    """Return the state table at the `time` of the failure.
+    """Return the state table at the `time` of the failure, or nothing if its rows agree about that failure.
 
     After a test, the harness asks the servers for their state. These answers are used only if no row that is shown has
     changed between the failure and then.
@@ -43,7 +43,28 @@ def table_at_failure(
         before = [event for event in events if event.t <= time]
         history = build_table_history(header, before, course, subject)
         when = f"at {time:.4f} s, "
-    return at_the_end(history.feed, width, when, servers) if history else []
+    if history and (history.feed.problem or _rows_differ(history.feed, servers)):
+        return at_the_end(history.feed, width, when, servers)
+    return []
+
+
+def _rows_differ(feed: TableFeed, servers: Collection[str]) -> bool:
+    """Whether two living servers are known to differ in a column that concerns the failure."""
+    grid = feed.grid(MAX_NUMBERED_COLUMNS, servers)
+    if grid is None:
+        return False
+    rows = [dict(zip(grid.columns, cells, strict=True)) for cells in grid.cells]
+    living = [row for row in rows if "dead" not in _text(row.get(PROCESS_COLUMN))]
+    has_numbers = any(isinstance(column, int) for column in grid.columns)
+    for column in grid.columns:
+        cells = [cell for row in living if (cell := row[column])]
+        if isinstance(column, str) and (has_numbers or column == PROCESS_COLUMN):
+            continue  # beside instances or shards, the facts are counters, which differ in every busy run
+        if isinstance(column, int) and column != feed.subject_column:
+            cells = [cell for cell in cells if cell.mark == "strong"]  # elsewhere, only a conflict matters
+        if len({(cell.text, cell.colour, cell.mark) for cell in cells}) > 1:
+            return True
+    return False
 
 
 def _changes_after(time: float, history: TableHistory, events: Sequence[Event], servers: Collection[str]) -> bool:

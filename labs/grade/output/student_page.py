@@ -12,7 +12,7 @@ from labs.grade.output.formatting import STATUS_LABELS, format_duration
 from labs.report import saved_diagrams
 from labs.scoring.failure_headlines import headline, unimplemented_headline
 from labs.scoring.points import by_suite, percent
-from labs.scoring.results import failures_in_order
+from labs.scoring.results import HINT_PREFIX, failures_in_order, rules_line
 from labs.scoring.server_errors import find_unimplemented
 from labs.support.html import render
 from labs.support.paths import HARNESS_FOLDER
@@ -43,6 +43,8 @@ def page(grade: Grade, class_page: str, lab: str = "") -> str:
         scores=by_suite(grade.tests),
         has_few_failures=len(grade.tests) - grade.count("passed", "skipped") <= MAX_EXPANDED_FAILURES,
         marks=STATUS_LABELS,
+        rules_line=rules_line,
+        hint_prefix=HINT_PREFIX,
         format_duration=format_duration,
     )
 
