@@ -119,7 +119,7 @@ class TestOptions:
     original: bool = _option("--original", default=False, is_flag=True, help="Only the original course's own tests.")
     first: bool = _option("-x", "first", default=False, is_flag=True, help="Stop after the first test that fails.")
     table: bool = _option(
-        "--table", "-v", "table", default=False, is_flag=True, help="Show all tests, and a failure's details."
+        "--table", "-v", "table", default=False, is_flag=True, help="Show all tests, and a failure's details and hint."
     )
     show_output: bool = _option(
         "--show-output", "-s", "show_output", default=False, is_flag=True, help="Show what the servers print and log."

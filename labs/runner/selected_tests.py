@@ -89,7 +89,7 @@ def _check_language(options: TestOptions, items: list[GradedItem]) -> None:
 
 
 def all_tests_of(course: Course, name: str, original: bool = False) -> list[GradedItem]:
-    """Return all tests of a lab or a suite, which the user may not have selected. If they have an error, return none."""
+    """Return all tests of a lab or a suite, selected or not. If their files have an error, return none."""
     try:
         return select(course, [name], original=original)
     except BadUsage:

@@ -14,7 +14,7 @@ from labs.runner.finished_run import FinishedRun
 from labs.runner.open_failures import Record
 from labs.runner.selected_tests import all_tests_of
 from labs.scoring.failure_headlines import unimplemented_headline
-from labs.scoring.results import Attempt
+from labs.scoring.results import Attempt, remarks
 from labs.screen import failure_text, points_summary, progress_rows
 from labs.screen.next_steps import NextSteps
 from labs.support import explanation_errors
@@ -76,7 +76,8 @@ class LastScreen:
     def _progress(self, in_detail: bool) -> list[Text]:
         run = self._run
         details = progress_rows.details(run) if in_detail else []
-        return [*progress_rows.notes(run), *details, *progress_rows.rows(run, self._record, self._console.width)]
+        left_out = [Text(f"* {remark}", "yellow") for remark in remarks(run.shown)]
+        return [*left_out, *details, *progress_rows.rows(run, self._record, self._console.width)]
 
     # --- a failure ---------------------------------------------------------------------------------------------------
 
@@ -124,7 +125,7 @@ class LastScreen:
             notes.append(f"The explanation is incomplete, because {explanation.reached_limit}")
         if file := explanation.traceback_file:
             notes.append(f"{explanation_errors.NOTE} Traceback: {display_path(file)}")
-        return notes
+        return [*notes, *progress_rows.limits(self._run)]
 
     def _unfinished_before(self, failed: Attempt) -> int:
         """If a run in real processes was stopped before an earlier stage had finished, return that stage, or else 0."""

@@ -9,7 +9,7 @@ from labs.catalogue.selection import are_whole_labs, whole_original_labs
 from labs.runner.finished_run import FinishedRun
 from labs.runner.open_failures import Change, Record
 from labs.scoring.points import by_suite, cap_explanations
-from labs.scoring.results import TestResult, by_test, remarks, summarise
+from labs.scoring.results import TestResult, by_test, summarise
 from labs.screen import points_summary, stage_progress
 
 GAP: Final = "   "
@@ -25,12 +25,9 @@ def rows(run: FinishedRun, record: Record, width: int) -> list[Text]:
     return side_by_side(pieces, width)
 
 
-def notes(run: FinishedRun) -> list[Text]:
-    """Return what a reader of the figures has to know: what the tests have left out, and what limits the points."""
-    lines = [f"* {remark}" for remark in remarks(run.shown)]
-    for results in _scored_labs(run).values():
-        lines += [f"{limit}." for limit in cap_explanations(results)]
-    return [Text(line, "yellow") for line in lines]
+def limits(run: FinishedRun) -> list[str]:
+    """Return a sentence for each suite whose points an essential test has limited."""
+    return [f"{limit}." for results in _scored_labs(run).values() for limit in cap_explanations(results)]
 
 
 def details(run: FinishedRun) -> list[Text]:

@@ -1,4 +1,4 @@
-"""The state of each stage of a lab, as in `stages ✓ 1-5,8  > 6: 14 of 18 tests passed  ✗ 7,9`.
+"""The state of each stage of a lab, as in `stages ✓ 1-5,8  > 6: 14 of 18 pass  ✗ 7,9`.
 
 A sign stands before the numbers of stages, so that they cannot be read as numbers of tests.
 
@@ -17,7 +17,6 @@ from labs.runner.finished_run import FinishedRun
 from labs.runner.open_failures import Record
 from labs.runner.selected_tests import all_tests_of
 from labs.scoring.results import summarise
-from labs.support.text import pluralize
 
 State = Literal["fails", "failed before", "unknown", "passed before", "passes"]
 WORST_FIRST: Final[tuple[State, ...]] = get_args(State)
@@ -25,7 +24,7 @@ WORST_FIRST: Final[tuple[State, ...]] = get_args(State)
 
 
 def of_run(run: FinishedRun, record: Record) -> Text:
-    """Return the state of the stages of the lab to work on. It is empty if there is no such lab, or nothing is known."""
+    """Return the state of the stages of the lab to work on. It is empty if nothing is known."""
     options, labs, failed = run.options, run.by_lab(), run.failed
     if not failed and len(labs) > 1:
         return Text()
@@ -33,15 +32,14 @@ def of_run(run: FinishedRun, record: Record) -> Text:
     selected = [item for item in run.items if item.suite.lab == lab and not item.is_generated]
     if not selected or not options.course.known[lab].stages:  # generated scenarios say nothing about the stages
         return Text()
-    states = _states_of_stages(
-        [*selected, *all_tests_of(options.course, lab, options.original)], record, options.worlds
-    )
+    tests = [*selected, *all_tests_of(options.course, lab, options.original)]
+    states = _states_of_stages(tests, record, options.worlds)
     if not failed or run.item_of(failed[0]) not in selected or not failed[0].stage:
         return _row(states, "")
     current = failed[0].stage
     statuses = [summarise(attempts).status for attempts in labs[lab] if attempts[0].stage == current]
     del states[current]
-    return _row(states, f"> {current}: {statuses.count('passed')} of {pluralize(len(statuses), 'test')} passed")
+    return _row(states, f"> {current}: {statuses.count('passed')} of {len(statuses)} pass")
 
 
 def _states_of_stages(tests: Iterable[GradedItem], record: Record, worlds: Collection[str]) -> dict[int, State]:

@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from labs.course import Course
-from labs.traces.events import Event, Header
-from labs.traces.state_table_builder import build_table_history
+from labs.traces.events import Event
+from labs.traces.state_table_builder import TableFeed
 
 
 class Decision(NamedTuple):
@@ -33,16 +33,20 @@ class DoubleDecision(NamedTuple):
 
 def first_double_decision(trace: Sequence[Event], course: Course, package: str) -> DoubleDecision | None:
     """Return the first double decision that the state table of this package shows. Its final cells are decisions."""
-    history = build_table_history(Header(world="sim", package=package), trace, course)
-    if history is None or history.feed.table.numbered_by != "instance":
+    make = course.table(package)
+    feed = TableFeed(make, course) if make else None
+    if feed is None or feed.table.numbered_by != "instance":
         return None
     decided: dict[tuple[str, int], Decision] = {}
-    for event, server, instance, cell in history.changes:
-        if cell and cell.mark == "strong" and isinstance(instance, int) and (group := history.feed.group(server)):
-            decision = Decision(server, cell.detail or cell.text, trace[event].t)
-            first = decided.setdefault((group, instance), decision)
-            if _differ(first.value, decision.value):
-                return DoubleDecision(instance, first, decision)
+    for place, event in enumerate(trace):
+        feed.see(event)
+        for _, server, instance, cell in feed.take_changes(place):
+            if cell and cell.mark == "strong" and isinstance(instance, int) and (group := feed.group(server)):
+                whole = feed.table.row(server)[instance]  # the cell of a change is shortened for display
+                decision = Decision(server, whole.detail or whole.text, event.t)
+                first = decided.setdefault((group, instance), decision)
+                if _differ(first.value, decision.value):
+                    return DoubleDecision(instance, first, decision)
     return None
 
 

@@ -120,7 +120,7 @@ def test_only_the_original_tests_are_graded(staff):
 @pytest.mark.slow
 def test_the_original_tests_are_also_shown_out_of_100(staff):
     words = "test", "--course", "own", "--world", "sim", "--submission", "wrong", "--out", "run", "--original"
-    assert "tickets, original tests: 100 out of 100" in lab(*words, folder=staff, status=0).stdout
+    assert "points (100 out of 100)" in lab(*words, folder=staff, status=0).stdout
 
 
 @pytest.mark.slow

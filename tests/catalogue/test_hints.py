@@ -1,4 +1,4 @@
-"""A failed test shows a hint only if it fits the failed check and its symptom, and quotes the rules of that check."""
+"""A failure has the hint that was written for its check and its symptom, and names the rules of that check."""
 
 from dataclasses import replace
 
@@ -40,28 +40,27 @@ def breach(*rules, **fields):
 
 
 def test_a_hint_without_a_symptom_fits_a_wrong_answer_and_a_hang():
-    assert shown(item(), WRONG) == (HINT, "A2 A1")
-    assert shown(item(), HANG) == (HINT, "B6 A2 A1")
+    assert shown(item(), WRONG) == (HINT, "A1 A2")
+    assert shown(item(), HANG) == (HINT, "A1 A2 B6")
 
 
 def test_a_failure_with_another_symptom_names_only_the_rules_of_the_suite():
     assert shown(item(symptom="wrong"), HANG) == ("", "B6")
     assert shown(item(symptom="hang"), WRONG) == ("", "B1")
-    assert shown(item(symptom="hang"), HANG) == (HINT, "A2 A1 B6")
+    assert shown(item(symptom="hang"), HANG) == (HINT, "A1 A2 B6")
 
 
-def test_the_rules_of_a_test_come_first_only_at_its_decisive_check():
-    test = item(catches="", symptom="wrong")
-    assert shown(test, Finding(symptom="wrong", subject=VALUES, hint="a late vote.")) == ("a late vote.", "A2 A1 B1")
-    assert shown(test, Finding(symptom="wrong", subject=VALUES)) == ("", "B1 A2 A1")
+@pytest.mark.parametrize("fields", [{"subject": VALUES}, {"proof": (2, 1)}])
+def test_a_check_that_all_tests_share_names_the_rules_of_the_suite_too(fields):
+    assert shown(item(symptom="wrong"), Finding(symptom="wrong", **fields)) == (HINT, "A1 A2 B1")
 
 
-def test_the_check_of_the_history_names_the_rules_of_the_suite_first():
-    assert shown(item(symptom="wrong"), Finding(symptom="wrong", proof=(2, 1))) == (HINT, "B1 A2 A1")
+def test_the_hint_of_a_check_replaces_that_of_the_test():
+    assert item().hint_for(Finding(symptom="wrong", hint="a late vote.")) == "a late vote."
 
 
-def test_a_repeated_append_names_the_rule_against_it_first():
-    assert shown(item(catches=""), Finding(symptom="wrong", subject=VALUES, anomaly="twice")) == ("", "B2 B1 A2 A1")
+def test_a_repeated_append_names_the_rule_against_it():
+    assert shown(item(catches=""), Finding(symptom="wrong", subject=VALUES, anomaly="twice")) == ("", "A1 A2 B1 B2")
 
 
 @pytest.mark.parametrize(
@@ -74,11 +73,6 @@ def test_a_repeated_append_names_the_rule_against_it_first():
 )
 def test_a_failure_of_no_check_has_neither_hint_nor_rule(finding):
     assert shown(item(), finding) == ("", "")
-
-
-@pytest.mark.parametrize("fields", [{"has_task_bug": True}, {"subject": Subject(is_busy=True)}])
-def test_a_failure_that_names_a_line_of_the_solution_has_no_hint(fields):
-    assert item().hint_for(Finding(symptom="hang", hint="a late vote.", **fields)) == ""
 
 
 @pytest.mark.parametrize(("rules", "named"), [((), "B1"), (("A12",), "A12")])
@@ -100,25 +94,29 @@ def test_the_hint_of_an_episode_can_be_for_one_anomaly(anomaly, hint):
 def test_the_rules_that_the_course_has_dropped_are_left_out():
     assert shown(item(dropped=["A1"]), WRONG) == (HINT, "A2")
     assert shown(item(dropped=["A1", "A2"]), WRONG) == (HINT, "B1")
-    assert shown(item(dropped=["A11"]), breach("A11", "A12")) == ("", "A12")
-    assert shown(item(dropped=["A11"]), breach("A11")) == (HINT, "A2 A1")
+    assert shown(item(dropped=["A11"]), breach("A11", "A12")) == (HINT, "A12")
+    assert shown(item(dropped=["A11"]), breach("A11")) == (HINT, "A1 A2")
 
 
-def test_a_check_with_its_own_rules_keeps_the_hint_only_if_it_shares_one_with_the_test():
-    assert shown(item(), breach("A11", "A12", hint="a late vote.")) == ("", "A11 A12")
-    assert shown(item(), breach("A12", "A2")) == (HINT, "A2 A12")
-
-
-def test_in_a_sweep_the_rules_of_a_check_are_compared_with_those_of_the_episode():
-    assert shown(item(episodes=5), breach("A5", episode=EPISODE)) == (EPISODE.catches, "A5")
-    assert shown(item(episodes=5), breach("A1", episode=EPISODE)) == ("", "A1")
+def test_the_rules_of_a_check_replace_those_of_the_test_and_are_not_ranked():
+    assert shown(item(), breach("B1", "A12", "A2")) == (HINT, "A2 A12 B1")
+    assert shown(item(episodes=5), breach("A1", episode=EPISODE)) == (EPISODE.catches, "A1")
 
 
 def test_a_reused_test_does_not_point_to_the_rules_of_a_check():
     assert shown(item(rules=()), breach("A12")) == (HINT, "")
 
 
-def test_a_rule_is_quoted_if_the_assignment_has_a_statement_for_it():
-    test = replace(item(), statements={"A2": "Votes count once."})
-    failure = Failure("wrong", 1, "", "", catches=test.hint_for(WRONG), rules=test.rules_for(WRONG))
-    assert failure.text().splitlines()[1:4] == ["Rule A2: Votes count once.", "Rule A1", f"Hint: {HINT}"]
+def test_a_rule_is_quoted_only_if_the_failed_check_names_it_alone():
+    test = replace(item(rules=("A2",)), statements={"A2": "Votes count once.", "A3": "Adopt.", "B1": "Be right."})
+    assert test.rules_for(breach("A2")) == ["Rule A2: Votes count once."]
+    assert test.rules_for(breach("A2", "A3")) == ["Rule A2", "Rule A3"]
+    assert test.rules_for(breach("A4")) == ["Rule A4"]
+    assert test.rules_for(WRONG) == ["Rule A2"]
+    assert test.rules_for(Finding(symptom="wrong", cause="no start")) == ["Rule B1"]
+
+
+def test_the_text_for_pytest_and_junit_has_the_rules_and_no_hint():
+    text = Failure("wrong", 1, "", "", catches=HINT, rules=item().rules_for(WRONG)).text()
+    assert text.splitlines()[:2] == ["wrong", "See rules A1, A2 of the assignment."]
+    assert HINT not in text

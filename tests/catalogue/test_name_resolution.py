@@ -170,7 +170,7 @@ def test_the_failure_to_begin_with_is_in_the_first_part_and_a_test_of_ones_own_c
     tests = test.format("D", "later", "pass") + test.format("C+", "first", 'await cluster.start("viewserver", "vs")')
     (tmp_path / "test_own.py").write_text(f'from labs.testing import graded\nSUITE = "viewservice"\n{tests}')
     said = lab("test", "test_own.py", "--world", "sim", "--out", "run", folder=tmp_path, status=1).stdout
-    assert "Next: Step C+" in said
+    assert '\nin the test "Step C+"' in said
     lab("shrink", "test_own.py::Step C+", "--seed", 1, "--out", "small.json", folder=tmp_path, status=0)
     assert "Step C+" in lab("debug", "--schedule", tmp_path / "small.json", status=0).stdout
 

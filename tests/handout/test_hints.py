@@ -159,10 +159,10 @@ def test_a_failure_keeps_its_facts_and_loses_its_hint():
     server = starter.new(course, "lock", Path("mine")) / "server.py"
     solution = Path("lock/solution/lock_service/server.py").read_text()
     server.write_text(solution.replace("request.customer", "str(len(tickets))"))
-    words = "test lock --submission mine --course course.toml --world sim --seed 1 --out run --json j --junit x"
+    words = "test lock --submission mine --course course.toml --world sim --seed 1 --out run --json j --junit x -v"
     shown = lab(*words.split(), folder=Path.cwd(), status=1).stdout
     assert "the second Take by bob gave 3, expected 2" in shown
-    assert "Hint" not in shown
+    assert "looks for" not in shown
     files = [Path("j"), Path("x"), *all_files(Path("run"))]
     assert not [file for file in files if b"remember its customers" in file.read_bytes()]
 

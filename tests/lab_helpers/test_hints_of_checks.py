@@ -12,7 +12,7 @@ from tests.lab_helpers.hints import hints_of_our_labs
 from tests.simulating import run
 
 MAX_HINT_LENGTH = 150
-"""With an indent and "Hint: ", this fills two rows of 80 columns."""
+"""This is about two rows of 80 columns."""
 FIRST, SECOND = token(0, 0), token(0, 1)
 
 

@@ -92,6 +92,6 @@ def test_each_failed_check_of_each_test_names_a_rule_of_its_course(lab, edition)
     known -= course.dropped_rules(course.known[lab])
     for item, symptom, cause in product(select(course, [lab]), ("wrong", "hang"), ("", "no start")):
         lines = item.rules_for(Finding(symptom=symptom, cause=cause))
-        named = {re.match(r"Rule (\w+): ", line)[1] for line in lines}
+        named = {re.match(r"Rule (\w+)", line)[1] for line in lines}
         assert named, (item.key, symptom, cause)
         assert named <= known, (item.key, lines)

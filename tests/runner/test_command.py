@@ -289,7 +289,7 @@ def test_the_replay_command_of_a_users_own_test_has_the_same_options(lab: Lab, t
     words = ["--world", world, "--patience", "2.5"]
     if world == "process":
         words.append("--no-trace")
-    done = lab("test", file, *words, "--out", tmp_path / "run", status=1)
+    done = lab("test", file, *words, "-v", "--out", tmp_path / "run", status=1)
     (replay,) = re.findall("^replay  (.*)$", done.stdout, re.MULTILINE)
     assert replay.endswith(f"::test_wrong' --world {world} --seed 1 --patience 2.5")
     assert ("\ndebug   " in done.stdout) == (world == "sim")
@@ -419,9 +419,9 @@ def test_one_failure_is_shown_in_full_and_those_of_later_stages_wait(lab: Lab, t
     for world in ("process", "sim"):
         words = ["-k", "first_primary or first_backup or waits_for", "--world", world, "-n0"]
         done = lab("test", "viewservice", "--submission", broken, *words, "--out", tmp_path / world, status=1)
-        assert re.findall("(?m)^(?:First failure|Next): (.*)", done.stdout) == ["First primary"] * 2
+        assert re.findall('in the test "(.*)"', done.stdout) == ["First primary"] * 2
         assert done.stdout.count("Traceback") == 1
-        assert "Hint:" not in done.stdout  # no test is written for a crash
+        assert "looks for" not in done.stdout  # no test is written for a crash
         assert "Other failures" not in done.stdout
         assert done.stdout.count("replay  ") == 1
 

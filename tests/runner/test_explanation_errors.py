@@ -60,7 +60,7 @@ def test_an_error_leaves_the_results_and_leads_to_its_traceback(lab_test, tmp_pa
     result = saved_result(tmp_path)
     assert (tmp_path / "copy.json").read_text() == (tmp_path / "run/result.json").read_text()
     assert "<failure" in (tmp_path / "junit.xml").read_text()
-    assert result["message"][:50] in done.stdout.partition("Next: ")[2]
+    assert result["message"][:50] in done.stdout.partition(" points")[2]
     assert ("What happened" in done.stdout) == (part in (SEARCH, REPORT))
     (file,) = re.findall(f"{NOTE} Traceback: (.*)", done.stdout)
     assert "LookupError: planted" in (tmp_path / file).read_text()
@@ -87,7 +87,7 @@ def test_the_results_are_written_before_the_search(lab_test, tmp_path):
 def test_ctrl_c_during_the_story_shows_and_saves_the_simpler_run_without_it(lab_test, tmp_path):
     done = lab_test(STORY, "signal.raise_signal(signal.SIGINT)")
     assert (done.returncode, done.stderr) == (1, "")
-    assert saved_result(tmp_path)["message"][:50] in done.stdout.partition("Next: ")[2]
+    assert saved_result(tmp_path)["message"][:50] in done.stdout.partition(" points")[2]
     assert NOTE not in done.stdout
     (attempt,) = read_attempts(tmp_path / "run" / ATTEMPTS_FILE)
     assert "simplest" in attempt.failure.folder

@@ -1,4 +1,4 @@
-"""If a service fails, the last screen looks at the services that it uses."""
+"""A failure mentions a lower service only for a recorded fact."""
 
 import json
 import shutil
@@ -8,23 +8,21 @@ import pytest
 from labs.catalogue.order import in_learning_order
 from labs.catalogue.selection import select
 from labs.course import inherited_course
-from labs.runner import lower_services, open_failures
-from labs.runner.lower_services import LowerServices
+from labs.course.mistakes import plant
+from labs.runner import open_failures
+from labs.runner.lower_services import lower_fact
 from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions as Options
+from labs.runner.parametrization import blank_attempt, cases_of
 from labs.scoring.results import Failure
-from labs.traces.events import Subject
+from labs.testing import Edit, Mistake
 from labs.traces.findings import Finding, UnwrittenCode
-from tests.commands import ROOT, lab, planted
-from tests.stages.solutions import course_of, write_solution
+from tests.commands import ROOT, lab
 
 COURSE = inherited_course()
 SUITES = {suite.name: suite for suite in COURSE.suites}
-WRONG = Failure("wrong", 1, "", "", finding=Finding(symptom="wrong", subject=Subject(values=("a", "b"))))
-TOO_MANY_CALLS = Failure("too many calls", 1, "", "", finding=Finding(symptom="wrong"))
-HANG = Failure("no answer", 1, "", "", finding=Finding(symptom="hang"))
-CRASH = Failure("stopped", 1, "", "", finding=Finding(symptom="stop"))
-UNWRITTEN = Failure("", 1, "", "", finding=Finding(unwritten=UnwrittenCode("it", "a.py")))
+WRONG = Failure("wrong", 1, "", "", finding=Finding(symptom="wrong"))
+UNWRITTEN = Failure("", 1, "", "", finding=Finding(unwritten=UnwrittenCode("it", "lab2_kvpaxos/paxosrsm/rsm.py")))
 
 
 @pytest.fixture(autouse=True)
@@ -32,15 +30,18 @@ def _own_record(tmp_path, monkeypatch):
     monkeypatch.setattr(open_failures, "runs_folder", lambda: tmp_path / "runs")
 
 
-def below(suite, results=(), upper=WRONG, **chosen):
-    """Return the services below the last test of a target. `results` has a failure or None for other targets."""
-    options = Options(course=COURSE, **chosen)
+def fact(target, failures=(), upper=WRONG, **chosen):
+    """Return the sentence for a failure of a target's last test. `failures` are those on record for other targets."""
+    options = Options(course=COURSE, world="sim", **chosen)
     record = Record(options)
-    for target, failure in dict(results).items():
-        for test in select(COURSE, [target]):
-            record.add_first_seed(test, failure)
-    failed = in_learning_order(COURSE, select(COURSE, [suite]))[-1]
-    return LowerServices(options, failed, upper.finding, record)
+    for other, failure in dict(failures).items():
+        tests = select(COURSE, [other])
+        for test, case in zip(tests, cases_of(options, tests, ROOT), strict=True):
+            attempt = blank_attempt(options, case)
+            attempt.status, attempt.failure, attempt.runs = "failed", failure, 1
+            record.add_results([(test, [attempt])])
+    lower = lower_fact(options, in_learning_order(COURSE, select(COURSE, [target]))[-1], upper, record)
+    return f"{lower.suite.name} {lower.text}" if lower else ""
 
 
 def names(suites):
@@ -52,100 +53,72 @@ def test_a_service_is_below_another_only_if_that_uses_it():
     assert not COURSE.suites_below(SUITES["paxos"])
 
 
-def test_the_lowest_failure_is_named():
-    lower = below("shardkv", {"shardmaster::test_move": WRONG, "lab2::stage2": WRONG})
-    assert (lower.failure().test.suite.name, lower.failure().headline) == ("paxos", "wrong")
+def test_a_service_that_has_never_been_tested_is_not_mentioned():
+    assert fact("shardkv") == ""
+
+
+def test_the_lowest_service_with_a_failed_test_is_named():
+    failures = {"shardmaster::test_move": WRONG, "paxos::Forgetting": WRONG}
+    assert fact("shardkv", failures) == 'paxos has failed its test "Forgetting" with this code.'
+
+
+def test_a_failure_of_other_code_is_not_mentioned(tmp_path):
+    shutil.copytree(ROOT / "lab2_kvpaxos", tmp_path / "mine/lab2_kvpaxos")
+    assert fact("kvpaxos", {"paxos::Forgetting": WRONG}, submission=tmp_path / "mine")
+    with (tmp_path / "mine/lab2_kvpaxos/paxos/core.py").open("a") as file:
+        file.write("IS_MENDED = True\n")
+    assert fact("kvpaxos", submission=tmp_path / "mine") == ""
 
 
 @pytest.mark.parametrize(
-    ("test", "failure", "upper", "may_be_the_cause"),
+    ("file", "service"),
     [
-        ("paxos::No decision if partitioned", WRONG, WRONG, True),
-        ("paxos::No decision if partitioned", WRONG, TOO_MANY_CALLS, False),
-        ("paxos::No decision if partitioned", HANG, HANG, True),
-        ("paxos::No decision if partitioned", HANG, WRONG, False),
-        ("paxos::No decision if partitioned", CRASH, HANG, False),
-        ("paxos::test_own_vote", WRONG, WRONG, False),
-        ("paxos::Forgetting", WRONG, WRONG, False),
+        ("/home/a/mine/lab2_kvpaxos/paxos/core.py", "paxos"),
+        ("lab2_kvpaxos/paxosrsm.py", "paxosrsm"),
+        ("shardmaster/server.go", "shardmaster"),
+        ("shardkv/server.go", ""),
+        ("/home/a/paxos/mine/lab3_shardkv/shardkv/server.py", ""),
+        ("", ""),
     ],
 )
-def test_a_possible_cause_is_a_basic_test_whose_symptom_fits(test, failure, upper, may_be_the_cause):
-    assert below("kvpaxos", {test: failure}, upper).failure().may_be_the_cause == may_be_the_cause
+def test_a_crash_names_a_lower_service_only_if_its_line_is_there(file, service):
+    crash = Failure("stopped", 1, "", "", finding=Finding(symptom="stop", origin=f"{file}:7" if file else ""))
+    assert fact("shardkv", upper=crash).partition(" ")[0] == service
 
 
-@pytest.mark.parametrize(
-    ("test", "rules", "may_be_the_cause"),
-    [
-        ("shardmaster::Basic leave/join", ("A3",), True),
-        ("shardmaster::Basic leave/join", ("B9", "A3"), False),
-        ("paxos::No decision if partitioned", ("A8",), False),  # lab 2's A8 is another rule
-    ],
-)
-def test_a_check_of_the_lower_tests_own_rule_has_its_cause_there(test, rules, may_be_the_cause):
-    assert set(rules) & set(select(COURSE, [test])[0].grade.rules)
-    upper = Failure("uneven", 1, "", "", finding=Finding(symptom="wrong", subject=Subject(rules=rules)))
-    assert below("shardkv", {test: WRONG}, upper).failure().may_be_the_cause == may_be_the_cause
-
-
-def test_a_rule_that_both_tests_are_about_does_not_blame_the_lower_one():
-    lower = "viewservice::Restarted primary treated as dead"
-    assert "A1" in select(COURSE, [lower])[0].grade.rules
-    upper = Failure("no Ping", 1, "", "", finding=Finding(symptom="wrong", subject=Subject(rules=("A1",))))
-    assert not below("pbservice::test_lost_pings", {lower: WRONG}, upper).failure().may_be_the_cause
-
-
-def test_a_possible_cause_comes_before_a_lower_failure_that_is_none():
-    lower = below("shardkv", {"paxos::test_own_vote": WRONG, "shardmaster::test_move": WRONG})
-    assert lower.failure().test.suite.name == "shardmaster"
+def test_unwritten_code_is_mentioned_only_if_the_run_has_reached_it():
+    assert fact("kvpaxos", upper=UNWRITTEN) == "paxosrsm is not finished."
+    assert fact("kvpaxos", {"paxosrsm": UNWRITTEN}) == ""
 
 
 def test_later_stages_of_the_same_lab_are_not_due_yet():
-    lower = below("lab2::stage6", {f"lab2::stage{number}": None for number in range(1, 6)} | {"lab2::stage9": WRONG})
-    assert (lower.not_passed(), lower.failure()) == ([], None)
-
-
-def test_a_service_that_has_passed_or_was_never_begun_is_not_mentioned():
-    assert names(below("kvpaxos", {"lab2::stage1": None}).not_passed()) == ["paxos", "paxosrsm"]
-    lower = below("kvpaxos", {"paxos": None, "paxosrsm": UNWRITTEN})
-    assert (lower.not_passed(), lower.failure()) == ([], None)
+    assert fact("lab2::stage6", {"lab2::stage9": WRONG}) == ""
 
 
 def test_the_given_lab_2_is_not_the_students_concern(tmp_path):
     shutil.copytree(ROOT / "lab3_shardkv", tmp_path / "mine/lab3_shardkv")
-    assert names(below("shardkv", submission=tmp_path / "mine").not_passed()) == ["shardmaster"]
+    assert fact("shardkv", {"paxos::Forgetting": WRONG}, submission=tmp_path / "mine") == ""
 
 
 def test_a_service_that_the_solution_does_without_is_not_below(tmp_path):
     shutil.copytree(ROOT / "tests/go/solution", tmp_path / "mine", ignore=shutil.ignore_patterns("paxosrsm"))
-    assert names(below("shardkv", submission=tmp_path / "mine").not_passed()) == ["paxos", "shardmaster"]
+    assert fact("shardkv", {"paxosrsm": WRONG}, submission=tmp_path / "mine") == ""
 
 
 def test_a_lower_suite_with_the_name_of_its_lab_has_only_its_own_tests():
     (first, *_) = select(COURSE, ["kvraft"])
-    assert below("kvraft", {first.key: WRONG}).failure() is None
-
-
-def test_code_for_the_sandbox_is_never_simulated():
-    below("pbservice", sandbox=True).simulate_first_stages(pytest.fail)
+    assert fact("kvraft", {first.key: WRONG}) == ""
 
 
 @pytest.mark.slow
-def test_a_failing_log_does_not_hide_the_wrong_paxos_below_it(tmp_path, monkeypatch):
-    monkeypatch.setattr(lower_services, "MAX_SECONDS", 100.0)
-    planted("lab2_kvpaxos", "half of the peers are a majority", tmp_path / "mine")
-    lower = below("kvpaxos", {"paxosrsm": WRONG}, submission=tmp_path / "mine")
-    lower.simulate_first_stages(str)
-    assert lower.failure().test.suite.name == "paxos"
-    below("kvpaxos", submission=tmp_path / "mine").simulate_first_stages(pytest.fail)  # the result is recorded
-
-
-@pytest.mark.slow
-def test_the_screen_names_the_lower_service_and_the_results_do_not(tmp_path):
-    write_solution(course_of(), "lab1", 1, tmp_path / "mine")
-    shutil.copytree(ROOT / "lab1_pbservice/pbservice", tmp_path / "mine/lab1_pbservice/pbservice", dirs_exist_ok=True)
-    words = "test", "pbservice::test_data_survives_the_primary", "--world=sim", "--seed=1", "--json=result.json"
-    done = lab(*words, "--submission=mine", "--out=run", folder=tmp_path, status=1)
-    assert "The cause may be in viewservice" in done.stdout
-    assert "Hint:" not in done.stdout
-    assert "test viewservice --submission mine --world sim\n" in done.stdout
-    assert [test["suite"] for test in json.loads((tmp_path / "result.json").read_text())["tests"]] == ["pbservice"]
+def test_the_screen_says_that_paxos_has_decided_twice_and_the_results_do_not(tmp_path):
+    edit = Edit("paxos/paxos.py", "if highest.accepted != NO_BALLOT:", "if False:")
+    plant(
+        Mistake("", "no value is adopted", "", (edit,), ()),
+        ROOT / "examples/lab2-textbook/lab2_kvpaxos",
+        tmp_path / "mine",
+    )
+    words = "test", "kvpaxos::test_sequences_unreliable", "--world=sim", "--seeds=20", "--json=result.json"
+    screen = " ".join(lab(*words, "--submission=mine", "--out=run", folder=tmp_path, status=1).stdout.split())
+    assert "paxos, which kvpaxos uses, has decided twice in this run" in screen
+    assert [test["suite"] for test in json.loads((tmp_path / "result.json").read_text())["tests"]] == ["kvpaxos"]

@@ -39,15 +39,15 @@ def counter_sweep(tmp_path):
 
 def test_a_correct_solution_passes_the_first_episodes_in_both_worlds(counter_sweep, tmp_path):
     done = lab("test", counter_sweep, "--world", "both", "--seeds", 1, "--out", tmp_path / "run", status=0)
-    assert done.stdout.count("6 episodes)") == 2
-    assert "The sweeps ran 6 of their 10 episodes. More seeds run the next ones." in done.stdout
+    assert done.stdout.count("6 faults tried)") == 2
+    assert "tried 6 of their 10 faults. More seeds try the next ones." in done.stdout
     assert len(list((tmp_path / "run").rglob("trace.jsonl"))) == 1
 
 
 @pytest.mark.parametrize("more", [("--seeds", 2), ("--for", "3s")])
 @pytest.mark.sampled
 def test_more_seeds_run_the_rest(counter_sweep, more):
-    assert "The sweeps ran all their 10 episodes." in lab("test", counter_sweep, "--world", "sim", *more).stdout
+    assert "tried all their 10 faults." in lab("test", counter_sweep, "--world", "sim", *more).stdout
 
 
 @pytest.mark.parametrize(("world", "other"), [("sim", "process"), ("process", "sim")])
@@ -98,7 +98,7 @@ def test_a_sweep_whose_episodes_are_not_triggered_says_so_and_keeps_its_points(c
     changed(counter_sweep, "from labs.testing", "import labs.cluster.sweep\nfrom labs.testing")
     changed(counter_sweep, 'SUITE = "counter"', 'SUITE = "counter"\nlabs.cluster.sweep.STEP_TIMEOUT = 0.05')
     said = lab("test", counter_sweep, "--world", world, "--seed", 1, status=0).stdout
-    assert "0 episodes, 5 more not triggered)" in said
+    assert "0 faults tried, 5 more not injected)" in said
     assert "* in 1 test, a sweep ran few episodes or none" in said
     assert re.search(r"1/1 +points", said)
 
@@ -117,7 +117,7 @@ def test_a_failure_before_its_episode_does_not_blame_the_episode(counter_sweep, 
     )
     said = lab("test", counter_sweep, "--world", world, status=1).stdout
     assert "The episode of this run had not been triggered" in said
-    assert "The episode's plan:" not in said
+    assert "The test's plan:" not in said
     if world == "sim":
         said = lab(
             "debug", f"{counter_sweep}::test_sweep_of_an_increment", "--seed", 1, typed="quit\n", status=0
@@ -129,7 +129,7 @@ def test_a_failure_before_its_episode_does_not_blame_the_episode(counter_sweep, 
 def test_the_long_meanwhiles_leave_no_link_cut(counter_sweep):
     changed(counter_sweep, "stage.another_clerk_adds_one, stage.the_clerk_goes_on", "*stage.long_meanwhiles")
     said = lab("test", counter_sweep, "--world", "sim", "--seeds", 2, status=0).stdout
-    assert "The sweeps ran all their 7 episodes." in said
+    assert "tried all their 7 faults." in said
 
 
 def test_an_episode_does_not_hide_an_error_in_the_code(counter_sweep, tmp_path):
@@ -142,7 +142,7 @@ def test_an_episode_needs_its_whole_name_and_a_sweep():
     assert "is not the name of an episode" in refused("test", *GET, "--episode", "7")
     episode = "--episode", "pb-1:pb-2:Forward:reply:1:held:the_clerks_go_on"
     assert "needs a sweep" in refused("test", "viewservice", *episode)
-    assert "is not a sweep" in refused("debug", "viewservice::test_first_primary", *episode)
+    assert "does not take --episode" in refused("debug", "viewservice::test_first_primary", *episode)
 
 
 def test_the_debugger_and_the_shrinker_run_the_episode_that_fails(tmp_path):
@@ -162,7 +162,7 @@ def test_the_debugger_and_the_shrinker_run_the_episode_that_fails(tmp_path):
     for words in [test, *episode], [test], ["--schedule", saved]:
         said = lab("debug", *words, *whose, typed="failure\n", status=0).stdout
         assert "seed 1 has failed" in said
-        assert "The episode's plan: the reply to the Forward from pb-1 to pb-2 is held back while" in said
+        assert "The test's plan: the reply to the Forward from pb-1 to pb-2 is held back while" in said
 
 
 def test_two_tests_with_the_same_name_cannot_share_their_folder(counter_sweep):

@@ -93,7 +93,7 @@ def test_the_page_of_a_student_has_the_rules_and_the_hint_unless_the_test_is_hid
     grade = grade_with("a", "failed")
     grade.tests = grades.test_grades(attempts(), ran, {}, "")
     page = student_page.page(grade, "index.html")
-    assert page.index("Rule A2: Keep two.") < page.index("Hint: one copy.")
+    assert page.index("Rule A2: Keep two.") < page.index("<summary>hint</summary><p>This test looks for one copy.")
     assert grade.tests[0].without_details().rules == []
 
 
@@ -111,7 +111,7 @@ def test_lab_test_shows_the_limit_and_the_rule(tmp_path):
     done = lab("test", tmp_path / "test_own.py", "--world=sim", "--seeds=1", "-n1", "-v", "--out", tmp_path / "run")
     result = json.loads((tmp_path / "run" / "result.json").read_text())
     assert (result["points"], result["max_points"], result["limits"]) == (5, 10, [LIMIT])
-    for text in "Survives (essential)", "5/10", LIMIT, "Rule A2", "Hint: a single copy.":
+    for text in "Survives (essential)", "5/10", LIMIT, "(rule A2)", "This test looks for a single copy.":
         assert text in " ".join(done.stdout.split())
 
 

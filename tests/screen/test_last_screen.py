@@ -1,7 +1,8 @@
-"""The last screen gives its rows to the evidence, and its advice fits the run."""
+"""The last screen has one layout, shows facts alone, and its advice fits the run."""
 
 import io
 import re
+from dataclasses import replace
 from itertools import count
 
 import pytest
@@ -11,18 +12,20 @@ from labs.catalogue.selection import select
 from labs.course import inherited_course
 from labs.runner import open_failures
 from labs.runner.code_versions import CodeVersions
-from labs.runner.finished_run import FinishedRun
+from labs.runner.finished_run import Explanation, FinishedRun
+from labs.runner.lower_services import lower_fact
 from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions as Options
 from labs.runner.parametrization import blank_attempt, cases_of
 from labs.scoring.results import Failure
-from labs.screen.last_screen import DETAILS_FILE, LastScreen
+from labs.screen.last_screen import DETAILS_FILE, SCREEN_FILE, LastScreen
 from labs.support.paths import root
 from labs.traces.findings import Finding, UnwrittenCode
 
 COURSE = inherited_course()
 GO = root() / "tests/go/solution"
 RULES = ["Rule B3: The backup confirms every operation.", "Rule B1: Operations are linearizable."]
+FULL = {"rules": RULES, "catches": "a guess.", "where": "at test.py:1", "logs": {"pb-1": "a print"}}
 
 
 def story(lines):
@@ -31,13 +34,13 @@ def story(lines):
 
 @pytest.fixture
 def show(tmp_path, monkeypatch):
-    """Return the rows of an 80 by 24 terminal after a run in which the tests fail for which `fails` is true."""
+    """Return what a terminal of 80 columns gets after a run in which the tests fail for which `fails` is true."""
     monkeypatch.setattr(open_failures, "runs_folder", lambda: tmp_path)
     monkeypatch.setattr(CodeVersions, "of", lambda *_: show.code)
     monkeypatch.chdir(root())
     monkeypatch.delenv("LAB_COURSE", raising=False)
 
-    def show(target, fails=lambda _: False, failure=None, world="sim", **chosen):
+    def show(target, fails=lambda _: False, failure=None, world="sim", height=24, **chosen):
         options, items = Options(course=COURSE, world=world, **chosen), select(COURSE, [target])
         attempts = [blank_attempt(options, case) for case in cases_of(options, items, tmp_path)]
         for item, attempt in zip(items, attempts, strict=True):
@@ -46,13 +49,15 @@ def show(tmp_path, monkeypatch):
                 attempt.status, attempt.failed_seeds = "failed", [1]
                 parts = {"message": "wrong", "debug": "debug", **(failure or {})}
                 attempt.failure = Failure(seed=1, replay="./lab test …", folder=str(tmp_path), **parts)
-        console = Console(file=io.StringIO(), width=80, height=24, force_terminal=True, color_system=None)
+        console = Console(file=io.StringIO(), width=80, height=height, force_terminal=True, color_system=None)
         record = Record(options)
         changes = record.add_results((item, [attempt]) for item, attempt in zip(items, attempts, strict=True))
-        LastScreen(console, FinishedRun(options, items, tmp_path, attempts, 1.0, changes=changes), record).show()
-        show.output = console.file.getvalue()
-        rows = [line[at : at + 80] for line in show.output.splitlines() for at in range(0, len(line) or 1, 80)]
-        return "\n".join(rows[-22:] if options.watched else rows[-23:])
+        run = FinishedRun(options, items, tmp_path, attempts, 1.0, changes=changes)
+        if run.failed:
+            lower = lower_fact(options, run.item_of(run.failed[0]), run.failed[0].failure, record)
+            run = replace(run, explanation=Explanation(lower_fact=lower))
+        LastScreen(console, run, record).show()
+        return console.file.getvalue()
 
     show.code = "first"
     return show
@@ -62,65 +67,91 @@ def in_stages(*stages):
     return lambda item: item.position.stage in stages
 
 
-def test_a_long_story_gets_its_rows_before_the_hint_and_the_commands(show, snapshot):
-    failure = {"story": story(16), "rules": RULES, "catches": "a guess", "where": "at test.py:1"}
-    visible = show("lab1", in_stages(6, 7, 9), failure)
-    assert all(line in visible for line in story(16))
-    assert visible == snapshot
-    assert "Hint: a guess" in show.output
+def one_test(item):
+    return item.name == "test_data_survives_the_primary"
 
 
-def test_the_scores_give_way_only_if_the_whole_story_then_fits(show):
-    assert ["points" in show("lab1", in_stages(6), {"story": story(size)}) for size in (17, 18, 19)] == [
-        True,
-        False,
-        True,
-    ]
+def test_the_layout_of_a_failure(show, snapshot):
+    assert show("lab1", one_test, FULL | {"story": story(3)}) == snapshot
 
 
-def test_a_long_message_comes_before_the_scores_also_if_the_story_does_not_fit(show):
-    steps = [f"step {number};" for number in range(20)]
-    visible = show("lab1", in_stages(6), {"message": "\n".join(steps), "story": story(9)})
-    assert all(step in visible for step in steps)
+def test_the_points_show_the_limit_by_an_essential_test(show):
+    output = " ".join(show("lab1", one_test).split())
+    assert "lab1 total 65/100 points" in output
+    assert "pbservice gives 35 points instead of 69, because the essential test" in output
 
 
-def test_a_story_that_is_too_long_keeps_its_end_and_says_so(show):
-    visible = show("lab1", in_stages(6), {"story": story(40), "rules": RULES, "catches": "a guess"})
-    (left_out,) = re.findall(r"(\d+) earlier rows", visible)
-    assert re.findall(r"event (\d+)", visible) == [str(number) for number in range(int(left_out), 40)]
-    assert "Hint: a guess" in visible
-    assert "replay  " in visible
+def test_the_height_of_the_terminal_only_decides_whether_the_message_is_repeated(show):
+    failure = FULL | {"story": story(40), "hang_report": "\n".join(f"wait {number}" for number in range(30))}
+    show("lab1", one_test, failure)
+    tall, small = (show("lab1", one_test, failure, height=height) for height in (100, 24))
+    headline = 'wrong\nin the test "The data survives the death of the primary" (rules B3, B1)\n\n'
+    assert tall.count(headline) == tall.count("event 0\n") == tall.count("wait 29") == 1
+    assert small == tall.replace("replay  ", f"{headline}replay  ")
 
 
-def test_a_hang_keeps_its_first_waiting_lines_and_its_hint(show):
-    waits = "\n".join(f"wait {number}" for number in range(30))
-    visible = show("lab1", in_stages(6), {"hang_report": waits, "story": story(5), "catches": "a guess"})
-    assert all(part in visible for part in ("wait 0", "wait 4", "event 0", "Hint: a guess", "stages 1-5 pass"))
+@pytest.mark.parametrize("size", range(12, 22))
+def test_the_message_is_always_on_the_screen_and_never_twice(show, size):
+    above_the_prompt = show("lab1", one_test, {"story": story(size)}).splitlines()[-23:]
+    assert above_the_prompt.count("wrong") == 1
+
+
+def test_of_a_long_traceback_only_the_error_is_repeated(show):
+    message = "pb-1 has stopped\nTraceback (most recent call last):\n" + "  a frame\n" * 30 + "KeyError: 'k'"
+    output = show("lab1", one_test, {"message": message})
+    assert (output.count("a frame"), output.count("KeyError: 'k'")) == (30, 2)
+
+
+def test_the_hint_the_source_line_and_the_folder_appear_only_on_request(show):
+    parts = "This test looks for a guess.", "at test.py:1", "files   ", "a print", "lab1: viewservice 30/30"
+    plain, verbose = (show("lab1", one_test, FULL | {"story": story(1)}, table=table) for table in (False, True))
+    assert [part for part in parts if part in plain] == []
+    assert [part for part in parts if part not in verbose] == []
+
+
+@pytest.mark.parametrize(
+    ("rules", "text"),
+    [(RULES[:1], f'"\n{RULES[0]}\n'), (["Rule B3"], '" (rule B3)\n'), (RULES, '" (rules B3, B1)\n'), ([], '"\n\n')],
+)
+def test_only_a_single_rule_is_quoted(show, rules, text):
+    assert f"of the primary{text}" in show("lab1", one_test, {"rules": rules})
 
 
 @pytest.mark.parametrize("world", ["sim", "process"])
-def test_the_stages_and_the_title_stay_visible_whatever_the_size_of_the_failure(show, world):
-    for size in (0, 3, 9, 14, 30):
-        lines = "\n".join(["a line"] * size)
-        failure = {"message": f"wrong\n{lines}", "hang_report": lines, "story": story(size), "rules": RULES}
-        failure |= {"search": "./lab test --for 2m" if world == "process" else "", "table": ["Table", lines]}
-        visible = show("viewservice", in_stages(2), failure, world)
-        assert re.search(r"(?s)> stage 2.*Next: First backup\n  wrong", visible), visible
+def test_the_progress_and_the_commands_take_two_lines_each(show, world):
+    show("lab1", in_stages(4, 6, 8), world=world, submission=GO)
+    show.code = "second"
+    failure = {"search": "./lab test --for 2m" if world == "process" else ""}
+    output = show("lab1", in_stages(2, 3, 6, 9), failure, world, submission=GO)
+    _others, progress, *_failure, commands = output.strip().split("\n\n")
+    assert "fixed" in progress
+    assert "newly failing" in progress
+    assert [len(row) <= 80 for row in progress.splitlines()] == [True, True]
+    assert [row.split()[0] for row in commands.splitlines()] == ["replay", "more"]
+    assert commands.endswith("./lab test --for 2m" if world == "process" else "./lab debug")
 
 
-def test_under_a_watch_the_details_go_to_a_file_and_keys_replace_the_commands(show, tmp_path):
-    show("lab1", in_stages(6), {"story": story(40)}, watched=True)
-    assert len(show.output.splitlines()) <= 23
-    assert "./lab" not in show.output
+def test_under_a_watch_the_same_screen_goes_to_a_file_and_so_do_the_details(show, tmp_path):
+    failure = FULL | {"story": story(40)}
+    show("lab1", in_stages(6), failure)
+    printed = show("lab1", in_stages(6), failure, height=100)
+    assert show("lab1", in_stages(6), failure, watched=True) == ""
+    assert printed.endswith("\n\n" + (tmp_path / SCREEN_FILE).read_text())
     details = (tmp_path / DETAILS_FILE).read_text()
-    assert all(part in details for part in ("event 0\n", "Other failures", "replay  "))
+    assert all(part in details for part in ("event 0\n", "Other failures", "replay  ", "at test.py:1", "files   "))
+    assert "a guess" not in details
+
+
+def test_under_a_watch_the_screen_is_printed_if_it_cannot_be_saved(show, tmp_path):
+    (tmp_path / SCREEN_FILE).mkdir()
+    assert "replay  " in show("lab1", one_test, watched=True)
 
 
 def test_stages_that_a_run_leaves_out_keep_their_state_and_show_its_age(show):
-    show("lab1", in_stages(6, 7, 9))
-    assert "stages 1-5 pass   6-7 fail   8 passes   9 fails" in show("lab1::stage2")
+    assert re.search(r"stages ✓ 1-5,8  > 6: 0 of \d+ pass  ✗ 7,9\n", show("lab1", in_stages(6, 7, 9)))
+    assert "stages ✓ 1-5,8  ✗ 6-7,9\n" in show("lab1::stage2")
     show.code = "second"
-    assert "stages 1-5 passed before   6 passes   7 failed before   8 passed before" in show("lab1::stage6")
+    assert "stages ✓ 6  older code: ✓ 1-5,8 ✗ 7,9\n" in show("lab1::stage6")
 
 
 def test_a_stage_of_which_only_some_tests_have_run_has_no_state(show):
@@ -138,6 +169,7 @@ def test_a_stage_with_an_open_failure_is_not_said_to_pass(show):
     show("lab1::stage1", in_stages(1), world="process")
     visible = show("lab1::stage1", world="process")
     assert "Still open" in visible
+    assert "✓" not in visible
     assert "passes" not in visible
 
 
@@ -161,9 +193,10 @@ def test_go_is_led_to_the_race_detector_after_a_stage_and_if_only_real_processes
 
     def suggests_race(*runs, submission=GO, **chosen):
         show.code = next(versions)
+        chosen |= {"submission": submission, "table": True}
         for world, fails, *failure in runs:
-            show("lab1::stage1", lambda _, fails=fails: fails, *failure, world=world, submission=submission, **chosen)
-        return bool(re.search(r"\nrace    \./lab test \S+ --submission tests/go/solution --race\n", show.output))
+            output = show("lab1::stage1", lambda _, fails=fails: fails, *failure, world=world, **chosen)
+        return bool(re.search(r"\nrace    \./lab test \S+ --submission tests/go/solution --race\n", output))
 
     assert suggests_race(("sim", False))
     assert suggests_race(("process", False), sandbox=True)

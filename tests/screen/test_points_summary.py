@@ -7,9 +7,9 @@ from rich.console import Console
 
 from common.mistakes import BLOCKED, NO_PROMPT
 from labs.scoring.failure_headlines import headline, unimplemented_headline
-from labs.scoring.results import Attempt, Failure, failures_in_order, summarise
+from labs.scoring.results import Attempt, Failure, failures_in_order
 from labs.scoring.server_errors import find_unimplemented, with_server_error
-from labs.screen import failure_text, points_summary
+from labs.screen import failure_text
 from labs.traces.findings import Finding
 from tests import commands
 
@@ -19,14 +19,6 @@ def attempt(name, message="", points=1, essential=False):
     if message:
         made.status, made.failed_seeds, made.failure = "failed", [1], Failure(message, 1, "", "")
     return made
-
-
-def test_the_points_show_the_limit_by_an_essential_test(snapshot):
-    results = [summarise([attempt("survives", "lost", essential=True)]), summarise([attempt("other", points=9)])]
-    screen = "\n".join(line.plain for line in points_summary.points_of_lab("lab0 total", results))
-    assert "5/10" in screen
-    assert '"survives"' in screen
-    assert screen == snapshot
 
 
 def test_each_other_failure_of_the_stage_has_its_name_and_the_end_of_its_message():
@@ -117,17 +109,16 @@ def test_first_seeds_run_first_and_no_seed_follows_a_failure(tmp_path):
     (tmp_path / "test_own.py").write_text(f'from labs.cluster.grading import graded\nSUITE = "viewservice"\n{tests}')
     done = commands.lab("test", "test_own.py", "--world=sim", "--seeds=3", "-n0", "-v", "--out=run", folder=tmp_path)
     assert list(dict.fromkeys((tmp_path / "order").read_text().split())) == ["a1", "b1", "c1", "a2", "a3", "b2"]
-    assert done.stdout.splitlines()[1:3] == ["First failure: Test c", "  an unlucky seed"]
-    assert "An earlier test fails with more seeds: Test b" in done.stdout
-    assert "Next: Test b" in done.stdout
+    assert done.stdout.splitlines()[1:3] == ["First failure: an unlucky seed", '  in the test "Test c"']
+    assert 'An earlier test fails with more seeds: an unlucky seed\n  in the test "Test b"' in done.stdout
+    assert '\nin the test "Test b"' in done.stdout
     assert re.search(r"│ Test b .* failed \(seed 2\)", done.stdout)
     assert "--seed 2" in (tmp_path / "run/test_b/2/trace.jsonl").read_text().partition("\n")[0]
 
 
 def test_a_wrapped_line_of_a_stack_has_a_hanging_indent():
-    failure = Failure("it waits\n  at a.py:3 in f: await self.lock.acquire()", 1, "", "")
-    rows = [row.plain for row in failure_text.format_full(Console(width=30), failure, is_simplified=False)]
-    assert rows[:3] == ["  it waits", "    at a.py:3 in f: await", "        self.lock.acquire()"]
+    rows = failure_text.format_notes(Console(width=28), ["it waits\n  at a.py:3 in f: await self.lock.acquire()"])
+    assert [row.plain for row in rows] == ["it waits", "  at a.py:3 in f: await", "      self.lock.acquire()"]
 
 
 def test_a_headline_shows_that_its_list_goes_on():

@@ -66,13 +66,14 @@ def test_idle_traffic_changes_no_graded_episode_and_pushes_out_no_step_of_the_ac
 @pytest.mark.parametrize("sweep", ["test_sweep_of_giving_a_shard", "test_sweep_of_receiving_a_shard"])
 def test_all_episodes_arise_although_the_servers_pause_for_nearly_a_second(tmp_path, sweep):
     whose = submission(tmp_path, CONVERSATIONS, *PAUSES_LONG)
-    assert "30 episodes)" in lab("test", f"shardkv::{sweep}", *whose, "--world", "sim", "--seed", 1, status=0).stdout
+    done = lab("test", f"shardkv::{sweep}", *whose, "--world", "sim", "--seed", 1, status=0)
+    assert "30 faults tried)" in done.stdout
 
 
 def test_a_server_may_ping_before_it_serves(tmp_path):
     whose = submission(tmp_path, STATES, PINGS_BEFORE_IT_SERVES)
     said = lab("test", "pbservice", "-k", "sweep", *whose, "--world", "sim", "--seed", 1, status=0).stdout
-    assert re.search(r"new backup.* 28 episodes, \d more not triggered\)", said)
+    assert re.search(r"new backup.* 28 faults tried, \d more not injected\)", said)
 
 
 @pytest.mark.parametrize("world", ["sim", "process"])

@@ -51,7 +51,7 @@ def test_a_mistake_is_noticed_and_its_story_rests_on_its_trace(lab, mistake, tmp
         for item in others:
             first_failure(worker, item, tmp_path, failed_twice=False)
     if lab in ("lab1", "lab2", "lab3") and outcome.finding.symptom in ("wrong", "hang"):
-        assert re.match(r"Rule [A-Z]\d+: ", first.rules_for(outcome.finding)[0])
+        assert re.match(r"Rule [A-Z]\d+", first.rules_for(outcome.finding)[0])
     place = tmp_path / str(outcome.seed)
     if not (place / events.FILE).exists():
         pytest.skip("a run that never ends, or that cannot be simulated, has no trace")

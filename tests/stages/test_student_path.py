@@ -44,7 +44,7 @@ def test_a_handout_has_no_staged_solution(published):
 
 
 def test_the_skeleton_leads_to_a_file_and_a_finished_stage_to_the_next(project, snapshot):
-    _, _, next_step = screen(project, "lab1").rpartition("Next: ")
+    next_step = re.search(r"(?ms)^Write .*", screen(project, "lab1"))[0]
     assert "mine/lab1_pbservice/viewservice/server.py" in next_step
     assert next_step == snapshot
     write_solution(course_of(), "lab1", 1, project / "mine")
@@ -57,7 +57,7 @@ def test_the_skeleton_leads_to_a_file_and_a_finished_stage_to_the_next(project, 
 def test_the_screen_the_report_and_the_debugger_have_the_same_failure(project):
     planted("lab1_pbservice", "Gets do not ask the backup", project / "wrong")
     visible = screen(project, "lab1", "--seeds=1", "--submission=wrong")
-    title, message = re.search(r"(?s)lab1 total .*> stage .*\nNext: (.*?)\n  (.*?)\n.*lab debug", visible).groups()
+    message, title = re.search(r'(?s).*\n\n(.*?)\n.*?in the test "([^"\n]*).*lab debug', visible).groups()
     report = (project / "runs/latest/report.html").read_text()
     assert title in report.partition("Begin with this failure")[2].partition("</li>")[0]
     assert message in lab_of(project, "debug").stdout
@@ -91,7 +91,7 @@ def test_a_seed_that_has_failed_runs_again_until_it_passes(project):
     screen(project, "test_own.py", "--seed=137")
     assert "--seed 137" in screen(project, "test_own.py")
     (project / "test_own.py").write_text(test + "0")
-    assert "Since the last run: 1 fixed." in screen(project, "test_own.py")
+    assert "(1 fixed)" in screen(project, "test_own.py")
 
 
 def test_the_story_of_stage_3_shows_a_restart_as_a_line_of_its_own(project):

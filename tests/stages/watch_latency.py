@@ -37,7 +37,7 @@ def seconds_after_a_save(lab: Lab, stage: int, folder: Path) -> float:
         with (folder / lab.package / "stage.py").open("a") as file:
             file.write("# saved\n")
         saved_at = time.monotonic()
-        read_until(ours, b"First failure|Next: ")
+        read_until(ours, b"in the test ")
         seconds = time.monotonic() - saved_at
         watch.send_signal(signal.SIGINT)
         read_until(ours, b"no longer watching")

@@ -43,8 +43,8 @@ def history_of(package: str, events: list[Event], subject: Subject = NO_SUBJECT)
 
 
 def screen(package: str, events: list[Event], subject: Subject = NO_SUBJECT, story: Iterable[str] = ()) -> list[str]:
-    """Return the lines below the heading of a failure's table."""
-    lines = table_at_failure(Header(world="sim", package=package), events, 0, COURSE, 96, subject, frozenset(story))
+    """Return the lines below the heading of a failure's table, whether or not its rows differ."""
+    lines = at_the_end(history_of(package, events, subject).feed, 96, servers=frozenset(story))
     return [" ".join(line.split()) for line in lines[1:]]
 
 
@@ -217,9 +217,38 @@ def test_the_last_answers_replace_what_messages_have_shown() -> None:
 
 def test_the_terminal_shows_no_state_from_after_the_failure():
     views = [Event(number, "log", "a", text=f"view {number}: primary a, backup b") for number in (1, 2)]
+    views.insert(1, Event(1, "log", "b", text="view 2: primary a, backup b"))
     heading, _, row, *_ = table_at_failure(Header(world="sim", package="lab1_pbservice"), views, 1.5, COURSE, 80)
     assert heading.startswith("Views at 1.5000 s")
     assert row.split() == ["a", "1", "a", "b"]
+
+
+def is_shown(package, events, **subject):
+    return bool(table_at_failure(Header(world="sim", package=package), events, 9, COURSE, 80, Subject(**subject)))
+
+
+def test_a_table_of_views_appears_only_if_living_servers_have_different_ones():
+    def told(server, number):
+        return call("Ping", [server, 0], [number, "a", ""], server, "vs")
+
+    events = [*started("viewserver", "vs"), *started("pbserver", "a b"), *told("a", 1), *told("b", 1)]
+    assert not is_shown("lab1_pbservice", events)
+    assert is_shown("lab1_pbservice", [*events, *told("a", 2)])
+    assert not is_shown("lab1_pbservice", [*events, *told("a", 2), Event(0, "kill", "b")])
+
+
+def test_a_table_of_instances_appears_only_for_a_difference_in_that_of_the_failure_or_a_conflict():
+    def status(peer, seq, reply):
+        return [Event(0, "verdict", body=RunVerdict("failed", answers=[LastAnswer(peer, seq_of(seq), reply)]))]
+
+    def seq_of(seq):
+        return {"class": "Status", "seq": seq}
+
+    events = started("paxos", "p-0 p-1 p-2") + decisions("p-0", "p-1", [3, 4])
+    lagging = events + status("p-2", 4, {"class": "Pending"})
+    assert [is_shown("lab2_kvpaxos", lagging, instance=seq) for seq in (3, 4, None)] == [False, True, False]
+    conflict = events + status("p-2", 4, {"class": "Decided", "value": "other"})
+    assert [is_shown("lab2_kvpaxos", conflict, instance=seq) for seq in (3, 4, None)] == [True, True, True]
 
 
 def test_a_second_decision_does_not_hide_the_first():
