@@ -54,8 +54,8 @@ def about(
     and output of a wrong computation, such as a Query, a Join and a Query with uneven shares. The story then shows
     only these, the test's changes between them, and the messages that the test has held back.
 
-    If many tests share a check, pass the `rules` that this check enforces, as in "A11 A12". A failure then names these
-    rules instead of the test's. If the test names none of them, its hint is left out, too.
+    Pass the `rules` that this check enforces, as in "A11 A12". A failure then names these rules instead of the test's.
+    If there is only one, the failure quotes it.
 
     `expect_equal` supplies its values itself, and so does an operation that is not answered in time.
     """

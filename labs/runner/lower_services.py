@@ -16,8 +16,9 @@ from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions
 from labs.runner.selected_tests import all_tests_of
 from labs.scoring.results import Failure
+from labs.story.double_decisions import first_double_decision
 from labs.traces import events
-from labs.traces.double_decisions import first_double_decision
+from labs.traces.field_names import named_run
 from labs.traces.findings import Finding
 
 
@@ -59,7 +60,7 @@ def _decided_twice(course: Course, lowest: Suite, failure: Failure) -> LowerFact
         _, trace = events.read(Path(failure.folder) / events.FILE)
     except (OSError, events.UnreadableTrace):
         return None
-    double = first_double_decision(trace, course, lowest.package)
+    double = first_double_decision(named_run(trace, course))
     return LowerFact(lowest, f"has decided twice in this run: {double}.") if double else None
 
 

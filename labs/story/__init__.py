@@ -41,6 +41,7 @@ The other modules choose no evidence. These read the trace:
 * `relevance`: Whether a message is about the subject.
 * `server_groups`, `agreement_methods`: Which servers belong together, and by which calls they agree.
 * `log_requests`, `contested_instances`: The values of a log in a request, and whether an instance has two decisions.
+* `double_decisions`: Whether two decisions were announced for one instance. The last screen says so.
 * `failing_operation`, `disputed_values`, `subject_from_message`: The parts of a focus that the check has not stated.
 
 These write the story:

@@ -34,7 +34,7 @@ class LogValue(NamedTuple):
 
 def entries_in(run: TraceIndex, call: Call) -> Iterator[LogValue]:
     """Yield the values in a request."""
-    for instance, value in _values_in_record(without_envelope(call)):
+    for instance, value in values_in_record(without_envelope(call)):
         yield LogValue(run.groups.group(call.src), instance, value)
 
 
@@ -45,7 +45,7 @@ def without_envelope(call: Call) -> Any:
     return request
 
 
-def _values_in_record(record: Any) -> list[tuple[int | None, Any]]:
+def values_in_record(record: Any) -> list[tuple[int | None, Any]]:
     """Return the values of a record with their instances. It names a single instance, or lists several."""
     fields = parts_of(record)
     instance = _instance_of(record)
@@ -65,7 +65,7 @@ def _listed_values(part: Any) -> list[tuple[int | None, Any]]:
         elif isinstance(part, list) and isinstance(item, list) and len(item) > 1 and is_count(item[0]):
             listed.append((item[0], _unwrapped(item[-1])))
         elif isinstance(part, list) and _is_decision(item):
-            listed += _values_in_record(item)
+            listed += values_in_record(item)
     return listed or [(None, _unwrapped(part))]
 
 

@@ -16,8 +16,7 @@ Real processes and the simulation write the same file format, so every tool that
 * `filters`: Selects events, such as those of one server or one key.
 * `message_shapes`: Describes the classes of a solution's messages. `field_names` uses them to name the fields in a
   trace.
-* `state_table`: The base class of a lab's table. `state_table_builder` fills it from events, and
-  `double_decisions` finds an instance in it that was decided twice.
+* `state_table`: The base class of a lab's table. `state_table_builder` fills it from events.
 * `event_text`: Describes an event in a few words.
 * `trace_command`: `lab trace` prints a trace, or exports it.
 * `perfetto`: Exports a trace for ui.perfetto.dev.

@@ -62,7 +62,7 @@ class Subject(msgspec.Struct, frozen=True, omit_defaults=True):
     sent: float | None = None
     """The time at which the test sent the failing request. None if that was its latest request to `asked`."""
     rules: tuple[str, ...] = ()
-    """The rules of the assignment that were broken. Only a check that watches many tests fills this in."""
+    """The rules of the assignment that the check enforces, if it names them itself."""
     operations: tuple[int, ...] = ()
     """The ids of the clerks' operations that the check has compared, the one with the wrong answer first."""
     requests: tuple[int, ...] = ()

@@ -118,7 +118,7 @@ def test_the_screen_says_that_paxos_has_decided_twice_and_the_results_do_not(tmp
         ROOT / "examples/lab2-textbook/lab2_kvpaxos",
         tmp_path / "mine",
     )
-    words = "test", "kvpaxos::test_sequences_unreliable", "--world=sim", "--seeds=20", "--json=result.json"
+    words = "test", "kvpaxos::test_many_clients_changing_partitions", "--world=sim", "--seeds=20", "--json=result.json"
     screen = " ".join(lab(*words, "--submission=mine", "--out=run", folder=tmp_path, status=1).stdout.split())
     assert "paxos, which kvpaxos uses, has decided twice in this run" in screen
     assert [test["suite"] for test in json.loads((tmp_path / "result.json").read_text())["tests"]] == ["kvpaxos"]

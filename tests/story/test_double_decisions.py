@@ -2,8 +2,8 @@
 
 import pytest
 
-from labs.traces.double_decisions import first_double_decision
-from labs.traces.events import Event
+from labs.story.double_decisions import first_double_decision
+from labs.traces.field_names import named_run
 from tests.traces.test_state_table_builder import COURSE, call, started
 
 PEERS = started("kvpaxos", "kv-0 kv-1 kv-2 other-0 other-1")
@@ -14,7 +14,7 @@ def sends(sender, value, method="Decide", seq=3):
 
 
 def double(*events):
-    return first_double_decision([*PEERS, *events], COURSE, "lab2_kvpaxos")
+    return first_double_decision(named_run([*PEERS, *events], COURSE))
 
 
 def test_two_announcements_with_different_values_are_a_double_decision():
@@ -26,9 +26,8 @@ def test_long_values_are_compared_to_their_ends():
     assert double(*sends("kv-0", [*range(200), 1]), *sends("kv-2", [*range(200), 2]))
 
 
-def test_a_restart_does_not_hide_the_first_decision():
-    restarts = [Event(0, "start", name, text="kvpaxos") for name in ("kv-0", "kv-1")]
-    assert double(*sends("kv-0", "x"), *restarts, *sends("kv-0", "y"))
+def test_a_server_can_contradict_itself():
+    assert double(*sends("kv-0", "x"), *sends("kv-0", "y"))
 
 
 @pytest.mark.parametrize(
@@ -43,3 +42,8 @@ def test_a_restart_does_not_hide_the_first_decision():
 )
 def test_nothing_else_is(second):
     assert double(*sends("kv-0", {"a": "1", "b": "2"}), *second) is None
+
+
+def test_a_value_with_its_ballot_is_not_compared():
+    first, second = (call("Paxos.Decide", [{"Seq": 3, "P": {"N": n, "V": "x"}}], {}, "kv-0", "kv-1") for n in (1, 2))
+    assert double(*first, *second) is None
