@@ -101,6 +101,8 @@ class LastScreen:
         assert failure
         test, lower = self._run.item_of(attempt), self._run.explanation.lower_fact
         notes = failure_text.format_notes(console, self._notes(attempt))
+        if file := self._run.explanation.traceback_file:  # not wrapped, so that the path can be copied
+            notes.append(Text(f"{explanation_errors.NOTE} Traceback: {display_path(file)}", "yellow"))
         if line := unimplemented_headline(failure.finding.unwritten, self._options.submission):
             start = [steps.suite(lower.suite)] if lower else steps.page(attempt.lab, attempt.stage)
             rows = [Text(line, "bold"), *failure_text.format_test(console, attempt), *notes, Text()]
@@ -123,8 +125,6 @@ class LastScreen:
             notes.append(f"{lower.suite.name}, which {attempt.suite} uses, {lower.text}")
         if explanation.reached_limit:
             notes.append(f"The explanation is incomplete, because {explanation.reached_limit}")
-        if file := explanation.traceback_file:
-            notes.append(f"{explanation_errors.NOTE} Traceback: {display_path(file)}")
         return [*notes, *progress_rows.limits(self._run)]
 
     def _unfinished_before(self, failed: Attempt) -> int:

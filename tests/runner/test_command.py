@@ -394,7 +394,7 @@ def test_help_lists_each_command_once_with_its_full_summary(lab: Lab) -> None:
 @pytest.mark.slow
 def test_a_failure_in_the_simulation_is_told_by_its_simplest_run(lab: Lab, tmp_path: Path, broken: Path) -> None:
     done = lab(
-        *("test", "viewservice", "-k", "waits_for_ack", "--world=sim", "--seeds=3"),
+        *("test", "viewservice", "-k", "waits_for_ack", "--world=sim", "--seeds=3", "-v"),
         *("--submission", broken, "--out", "run"),
     )
     assert "What happened" in done.stdout
@@ -405,7 +405,7 @@ def test_a_failure_in_the_simulation_is_told_by_its_simplest_run(lab: Lab, tmp_p
     shown = (tmp_path / "run" / "report.html").read_text()
     assert "What happened" in shown
     lab("show", f"{files}/trace.jsonl", "--no-open")
-    assert "Rule " in (tmp_path / files / "trace.html").read_text()
+    assert 'class="rules"' in (tmp_path / files / "trace.html").read_text()
 
 
 @pytest.mark.slow

@@ -3,6 +3,7 @@
 The runner of the simulation and the record are real. Only the workers are not: a `Solution` says which runs fail.
 """
 
+import re
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
@@ -251,13 +252,13 @@ def test_the_folder_of_a_failure_is_protected_until_it_is_fixed(student):
     assert not open_failures.latest().open_folders
 
 
-@pytest.mark.parametrize(("can_save", "ending"), [(True, "lab debug"), (False, "--seed 1")])
+@pytest.mark.parametrize(("can_save", "ending"), [(True, r"lab show +or .*lab debug"), (False, r"lab show \S+")])
 def test_plain_debug_is_offered_only_if_the_record_has_the_failure(student, can_save, ending):
     if not can_save:
         (student.folder / open_failures.RECORDS_FOLDER).touch()
     student.test(failing(1))
-    tools = NextSteps(Options(course=COURSE), student.record).tools(student.attempt.failure, student.folder)
-    assert tools["debug"].endswith(ending)
+    _, more = NextSteps(Options(course=COURSE), student.record).main_commands(student.attempt.failure, student.folder)
+    assert re.search(f"{ending}$", more.plain)
 
 
 def test_an_edit_changes_the_version_of_its_service_and_of_those_above(tmp_path):

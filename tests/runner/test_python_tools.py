@@ -108,7 +108,7 @@ def test_a_breakpoint_has_a_prompt_in_a_terminal(tmp_path, last, end):
         time.sleep((LOOKS + 3) * LOOK_EVERY)  # a blocked server would be stopped by now
         assert "server.py" in answer("n\n")
         assert before in answer("p self.host.now()\n")
-        assert end in answer(f"{last}\n", "counter total" if last == "c" else "replay  ")
+        assert end in answer(f"{last}\n", "counter (sub)?total" if last == "c" else "replay  ")
     finally:
         run.kill()
         run.wait()

@@ -64,9 +64,9 @@ def test_a_failure_names_an_episode_that_fails_alone_in_either_world(counter_swe
 
 def test_the_failure_of_an_episode_has_the_hint_of_its_meanwhile(counter_sweep, tmp_path):
     wrong = mistaken(tmp_path / "wrong", COUNTER, "server.py", "number > newest", "number != newest")
-    done = lab("test", counter_sweep, "--submission", wrong, "--world", "sim", "--seed", 1, status=1)
+    done = lab("test", counter_sweep, "--submission", wrong, "--world", "sim", "--seed", 1, "-v", status=1)
     said = " ".join(done.stdout.split())
-    assert "a late request that counts again after the clerk's next one." in said
+    assert "This test looks for a late request that counts again after the clerk's next one." in said
     assert "a request that counts twice." not in said
 
 
@@ -75,7 +75,7 @@ def test_an_episode_that_is_not_triggered_has_no_verdict(counter_sweep, world):
     episode = "ck-1:counter:Renamed:reply:1:held:the_clerk_goes_on"
     said = lab("test", counter_sweep, "--world", world, "--episode", episode, status=3).stdout
     assert "was not triggered" in said
-    assert "0 episodes" not in said
+    assert "0 faults tried" not in said
 
 
 def test_real_processes_print_the_output_of_the_run_whose_files_are_kept(counter_sweep, tmp_path):
@@ -116,13 +116,13 @@ def test_a_failure_before_its_episode_does_not_blame_the_episode(counter_sweep, 
         counter_sweep, "    stage = Counter(cluster)", "    assert not cluster.episode\n    stage = Counter(cluster)"
     )
     said = lab("test", counter_sweep, "--world", world, status=1).stdout
-    assert "The episode of this run had not been triggered" in said
+    assert "The test failed before it had injected the fault" in said
     assert "The test's plan:" not in said
     if world == "sim":
         said = lab(
             "debug", f"{counter_sweep}::test_sweep_of_an_increment", "--seed", 1, typed="quit\n", status=0
         ).stdout
-        assert "The episode of this run had not been triggered" in said
+        assert "The test failed before it had injected the fault" in said
         assert "did not send its message" not in said
 
 

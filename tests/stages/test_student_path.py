@@ -74,12 +74,12 @@ def test_the_page_of_a_grade_leads_with_the_earliest_stage(tmp_path):
     write_solution(course_of(), "lab1", 1, tmp_path / "class/ada")
     tests = ["--lab=pbservice::test_single_primary", "--lab=viewservice::test_first_backup"]
     lab("grade", "class", "--out=grades", "--no-sandbox", *tests, folder=tmp_path, status=0)
-    assert '<a href="#first">First backup</a> (stage 2)' in (tmp_path / "grades/students/ada.html").read_text()
+    assert "</a><br>\nin the test “First backup” (stage 2)" in (tmp_path / "grades/students/ada.html").read_text()
 
 
 def test_an_unfinished_run_shows_no_points(project):
     write_solution(course_of(), "lab1", 1, project / "mine")
-    visible = screen(project, "viewservice", "-x")
+    visible = lab_of(project, "test", "viewservice", "--world=sim", "-x").stdout
     assert "not finished" in visible
     assert "points" not in visible
 
