@@ -81,8 +81,8 @@ class Display:
         self._output: dict[str, str] = {}
         """What the servers of a case have written. It is printed below the case's result."""
         self._finished: dict[str, Attempt | None] = {}
-        self._announced: Attempt | None = None
-        """The failure that has been printed before the end of the run."""
+        self._has_announced = False
+        """Whether a failure has been printed before the end of the run."""
         self._unwritten_lines: set[str] = set()
         """The lines that have been printed about unwritten code. Each stands for all tests that reach it."""
         self._animations = ExitStack()
@@ -175,7 +175,7 @@ class Display:
             self._print_line(attempt)
         if server_output:
             self._console.print(Text(server_output), soft_wrap=True)
-        if self._live is None:
+        if self._live is None and len(self._finished) < len(self._expected):  # otherwise the last screen comes now
             self._announce()
 
     def _explain_early(self, hung: Hung) -> None:
@@ -205,13 +205,10 @@ class Display:
 
     def _announce(self) -> None:
         """Print the first failure as soon as the tests before it have passed."""
-        first = self._first_failure()
-        if first is None or self._unwritten(first) or (self._announced and self._announced.rank == first.rank):
-            return
-        if self._is_settled(first):
-            label = "An earlier test fails with more seeds" if self._announced else "First failure"
-            self._console.print(failure_text.notice(first, label), soft_wrap=True)
-            self._announced = first
+        first = None if self._has_announced else self._first_failure()
+        if first and not self._unwritten(first) and self._is_settled(first):
+            self._console.print(failure_text.notice(first), soft_wrap=True)
+            self._has_announced = True
 
     def _unwritten(self, attempt: Attempt) -> str:
         return (
@@ -267,7 +264,7 @@ class Display:
         if first and (self._is_settled(first) or not self._unwritten(first)):
             hint = Text("Ctrl-C skips the other tests, and explains this one.", "dim")
             hints = [hint] if gets_ctrl_c(self._console) else []
-            return Group(failure_text.notice(first, "First failure so far"), *hints, head, bar, lines)
+            return Group(failure_text.notice(first), *hints, head, bar, lines)
         return Group(head, bar, lines)
 
     def _progress_of(self, case: str, elapsed: float) -> str:
@@ -285,8 +282,6 @@ class Display:
     def _show_step(self, explaining: Explaining) -> None:
         if self._status is None:
             self.close()
-            if explaining.is_search and not self._console.is_terminal:
-                self._announce()
             self._status = self._animations.enter_context(animated(self._console.status(explaining.step)))
         step = Text(explaining.step)
         if explaining.is_search and gets_ctrl_c(self._console):

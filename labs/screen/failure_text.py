@@ -20,11 +20,11 @@ MAX_ROWS_PER_OTHER_FAILURE: Final = 3
 """Each of them gets at most this many rows. One is too few: the end of a message often names the cause."""
 
 
-def notice(attempt: Attempt, label: str = "First failure") -> Text:
+def notice(attempt: Attempt) -> Text:
     """Return the headline of a failure and its test, to be shown while the run goes on."""
     assert attempt.failure
     text = f'{headline(attempt.failure.message)}\n{INDENT}in the test "{attempt.title}"'
-    return Text.assemble((f"{label}: ", "bold red"), text)
+    return Text.assemble(("First failure so far: ", "bold red"), text)
 
 
 def format_failure(console: Console, attempt: Attempt, in_detail: bool, has_hint: bool) -> list[Text]:

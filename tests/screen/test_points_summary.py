@@ -109,8 +109,7 @@ def test_first_seeds_run_first_and_no_seed_follows_a_failure(tmp_path):
     (tmp_path / "test_own.py").write_text(f'from labs.cluster.grading import graded\nSUITE = "viewservice"\n{tests}')
     done = commands.lab("test", "test_own.py", "--world=sim", "--seeds=3", "-n0", "-v", "--out=run", folder=tmp_path)
     assert list(dict.fromkeys((tmp_path / "order").read_text().split())) == ["a1", "b1", "c1", "a2", "a3", "b2"]
-    assert done.stdout.splitlines()[1:3] == ["First failure: an unlucky seed", '  in the test "Test c"']
-    assert 'An earlier test fails with more seeds: an unlucky seed\n  in the test "Test b"' in done.stdout
+    assert done.stdout.splitlines()[1:3] == ["First failure so far: an unlucky seed", '  in the test "Test c"']
     assert '\nin the test "Test b"' in done.stdout
     assert re.search(r"│ Test b .* failed \(seed 2\)", done.stdout)
     assert "--seed 2" in (tmp_path / "run/test_b/2/trace.jsonl").read_text().partition("\n")[0]
