@@ -98,7 +98,7 @@ async def test_an_increment_counts(cluster: Cluster) -> None:
     await start(cluster, "ck")
     check_values("five increments by ck", await increments(cluster, "ck", 5), [1, 2, 3, 4, 5])
     await check_count(cluster, "ck", "GetCount by ck", 5)
-    await check_count(cluster, "counter", "GetCount by the server", 5, "where does your clerk add?")
+    await check_count(cluster, "counter", "GetCount by the server", 5, "ck has made five increments")
 
 
 @graded(part="4", points=15, within=30.0)

@@ -76,7 +76,7 @@ class Watch:
         other, first = self._digests.setdefault(index, (name, applied.digest))
         with about(servers=[other, name] if other in self.reached else [name]):
             assert first == applied.digest, (
-                f"the machines of {other} and {name} differ at index {index}. Does a snapshot match its index (§7)?"
+                f"the machines of {other} and {name} differ at index {index}, expected the same state (§7)"
             )
         self.reached[name] = index
 

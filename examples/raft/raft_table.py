@@ -19,7 +19,7 @@ class Logs(StateTable):
     """Each peer's role, term and commit index, and the term of each of its entries."""
 
     title = "Logs"
-    legend = "Under each index: the entry's term, marked if the peer has shown it as committed."
+    legend = "Under each index: the entry's term. * committed"
     facts = ("role", "term", "vote", "commit", "snapshot")
 
     def __init__(self) -> None:

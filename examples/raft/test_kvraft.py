@@ -199,7 +199,7 @@ async def test_service_in_a_storm(cluster: Cluster) -> None:
     await Storm(cluster, service.servers, deaths=4, slowness=2.0, restarts=True).rage(6.0)
     over.set()
     for ck, task in zip(clerks, busy, strict=True):
-        await service.finish(task, f"the last request of {ck.name}, after the storm,", within=3 * ANSWER_WITHIN)
+        await service.finish(task, f"the last request of {ck.name}, after the random faults,", within=3 * ANSWER_WITHIN)
     await restart_all(service)
     for key in "abc":
         await service.check_same(clerks, key)

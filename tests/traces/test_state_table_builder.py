@@ -93,7 +93,7 @@ def test_a_table_keeps_to_the_instance_and_the_cluster_of_the_failure():
     assert screen("lab2_kvpaxos", events, subject, ["p-1"]) == [
         "instance 4",
         "p-0,1 v4*",
-        "Marked: reported as decided.",
+        "* decided.",
     ]
     assert screen("lab2_kvpaxos", events, subject)[1:-1] == ["p-0,1 v4*", "q-0,1 v4*"]
     page = history_of("lab2_kvpaxos", events, subject).for_page(["p-1"])

@@ -118,7 +118,7 @@ async def late_get(ck: Clerk, at: float, expected: str, must_end: bool = True) -
         expect_value(ck, "a", get.result(), expected, "that was written after pb-1 had been replaced")
     elif must_end:
         with about(asked=ck.name, key="a"):
-            raise NotInTime(f'Get("a") by {ck.name} was not answered in time. Does the clerk find the new primary?')
+            raise NotInTime(f'Get("a") by {ck.name} was not answered in time, after pb-1 had been replaced')
     cluster.cancel(get)
 
 

@@ -329,8 +329,8 @@ class Service(Asking):
             if cluster.parameters.get("timeouts", True):
                 with about(rules="B12"):
                     raise AssertionError(
-                        f"{server} answered {what}, and the view changed from {before} to {after}, although both "
-                        "servers could reach the view service. Do Pings continue while an operation waits (rule B12)?"
+                        f"{before} was followed by {after} while a Put waited, although both servers could reach the "
+                        "view service"
                     )
 
     async def kill_primary(self, name: str = "", after_put: bool = True) -> View:

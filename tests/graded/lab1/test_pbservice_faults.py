@@ -167,14 +167,11 @@ async def test_lone_primary_restarts(cluster: Cluster) -> None:
         get = cluster.spawn(ck.get(f"{prefix}a"))
         if await cluster.finishes(get, A_WHILE):
             view = await cluster.call(vs, GetView())
-            if view == before:
-                hint = f"{vs}, the view service, made no new view: it still has {view}"
-            else:
-                hint = f"Did the reply to its first Ping(0) have a new view? In such a view, {pb} must not answer"
+            outcome = f"is still {view}" if view == before else f"is now {view}"
             with about(asked=ck.name, key=f"{prefix}a", servers=[vs, pb]):
                 raise AssertionError(
                     f'Get("{prefix}a") by {ck.name} gave {shown(get.result())}, expected no answer: {pb} lost its '
-                    f"data when it restarted. {hint}"
+                    f"data when it restarted. The view {outcome}"
                 )
         cluster.cancel(get)
 
@@ -565,8 +562,8 @@ async def test_slow_view_server(cluster: Cluster) -> None:
             return
     with catches(wrong="a lock that is held during the Ping."), about(asked=ck.name, key="k", servers=["pb-1", "vs"]):
         raise AssertionError(
-            f"in three rounds of 20 Puts, {', '.join(map(str, slow))} of them took more than {PING_INTERVAL} s, "
-            f"expected fewer than 3. Does pb-1 answer clerks while it waits for the reply to a Ping?"
+            f"while the Pings of pb-1 were slow, {min(slow)} or more of 20 Puts took over {PING_INTERVAL} s in each of "
+            "three rounds, expected 2 at most"
         )
 
 
@@ -700,7 +697,7 @@ async def expect_newest_number(service: Service) -> None:
         ):
             raise AssertionError(
                 f"pb-1 sent Ping({pings.caught[-1].text()}), expected the number {view.viewnum}: it had heard of view "
-                f"{view.viewnum} before a late reply with the view before arrived"
+                f"{view.viewnum}, and then got a late reply with an older view"
             )
 
 

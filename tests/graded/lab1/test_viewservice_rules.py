@@ -159,14 +159,10 @@ async def expect_death(
             f"the view changed {at_most:.2f} s after the last Ping of {name}, expected {earliest:.2f} s or more"
         )
     if at_least > latest + LATE:
-        what = (
-            f"no view showed the death of {name} {at_least:.2f} s after its last Ping, expected {latest:.2f} s at most"
-        )
+        what = f"{name} was still in the view {at_least:.2f} s after its last Ping, expected {latest:.2f} s at most"
         late = players.late / players.waits
         if at_least <= latest + LATE + WAITS * late:
-            raise Inconclusive(
-                f"{what}; but the test's own waits were {late:.3f} s too long each, as may be the view server's"
-            )
+            raise Inconclusive(f"{what}, but the machine was busy: the test's own waits were {late:.3f} s too long")
         raise AssertionError(what)
 
 
@@ -245,8 +241,7 @@ async def test_restarted_backup_is_announced(cluster: Cluster) -> None:
         expect_roles(view, "pb-1", "pb-2", "pb-2 has restarted and is alive")
         if view.viewnum == before.viewnum:
             raise AssertionError(
-                f"GetView() still gave {view} after pb-2 sent Ping(0). pb-2 needs the data again, and only a new view "
-                f"tells the primary to send it"
+                f"GetView() still gave {view} after pb-2 sent Ping(0), expected a new view: pb-2 needs the data again"
             )
 
     await play_from_view_1(cluster, scenario)
@@ -441,8 +436,8 @@ async def test_dead_servers_are_forgotten(cluster: Cluster) -> None:
                 return
         with about(servers=[name]):
             raise AssertionError(
-                f"ten times, five servers with names of {length:,} letters pinged once and died. Each time, the view "
-                f"service grew by more than {allowed:,} bytes: it must forget dead servers that are in no view"
+                f"the view service grew by more than {allowed:,} bytes whenever five servers with names of "
+                f"{length:,} letters pinged once and died: it must forget dead servers"
             )
 
     await play_from_view_1(cluster, scenario)
@@ -582,8 +577,8 @@ async def test_random_lives(cluster: Cluster) -> None:
         view = await players.view()
         if not (view.primary and view.backup and view.viewnum in lives.acknowledged):
             raise AssertionError(
-                f"GetView() gave {view} after {', '.join(lives.known)} had all pinged for {ROUNDS} intervals, expected "
-                f"an acknowledged view with a primary and a backup: at every moment a server with the data was alive"
+                f"GetView() gave {view} after all servers had pinged for {ROUNDS} intervals, expected an acknowledged "
+                "view with a primary and a backup"
             )
         replaced = sum(later.primary == earlier.backup != "" for earlier, later in pairwise(players.views))
         cluster.sometimes("a backup takes its primary's place", replaced > 0)

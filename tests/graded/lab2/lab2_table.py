@@ -72,9 +72,9 @@ class Instances(StateTable):
         marks = {cell.mark for column, cell in shown if isinstance(column, int) and cell != PENDING}
         parts = []
         if "strong" in marks:
-            parts.append("Marked: reported as decided.")
+            parts.append("* decided.")
         if "" in marks:
-            parts.append("Unmarked: last seen accepted.")
+            parts.append("No star: last seen accepted.")
         if any(column in ("promised", "accepted") for column, _ in shown):
             parts.append("Each ballot is from the last Prepare or Accept that the peer agreed to.")
         return " ".join(parts)

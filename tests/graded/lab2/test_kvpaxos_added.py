@@ -375,7 +375,7 @@ async def test_heal_is_noticed(cluster: Cluster) -> None:
         with about(servers=[lost[0].name]):
             raise AssertionError(
                 f"{lost[0].name}, which reaches no server, sent {calls} requests in {seconds:.1f} s, "
-                f"expected at most {most} a second. Does it pause before it tries again?"
+                f"expected {most} a second at most"
             )
     service.part("01234")
     kx.part("012")
@@ -453,18 +453,13 @@ async def test_lagging_server_catches_up(cluster: Cluster) -> None:
 
     if not await catches_up(cluster, "kv-2", ["kv-0", "kv-1"], is_freed, lambda: put_at(0, 1)):
         grown = growth(before, cluster.memory("kv-0"))
-        await put_at(0, 1, 2)  # to see which of the rules is broken
+        await put_at(0, 1, 2)  # to see whether requests help
         await cluster.sleep(A_WHILE)
-        cause = (
-            "It freed them only after kv-2 had got requests. Does kv-2 catch up by itself (rule B4), and do its "
-            "replies carry its Done value (rule A14)?"
-            if await is_freed()
-            else "Requests to all servers did not free them either. Are old Puts ever forgotten (rule B5)?"
-        )
+        later = "It freed them only after kv-2 got requests" if await is_freed() else "Later requests did not free them"
         with about(servers=["kv-0", "kv-2"]):
             raise NotInTime(
-                f"long after kv-2 was connected again, kv-0 used {grown:,} bytes more than before the partition, "
-                f"expected {allowed:,} more at most. {cause}"
+                f"long after the partition, kv-0 used {grown:,} bytes more than before it, expected {allowed:,} more "
+                f"at most. {later}"
             )
     await service.check(await service.clerk("ck-2", 2), "a", last, "that was put last")
 

@@ -49,7 +49,7 @@ STEP: Final = 0.3
 """Some tests cut links between two phases of an agreement. In these tests, each request takes this many seconds."""
 ROUND: Final = 0.05
 """Seconds that a peer has to send the requests of one phase for several instances."""
-TELL_AGAIN: Final = "a proposer must repeat its announcement until each peer has answered (rule A9)"
+TELL_AGAIN: Final = "a proposer must repeat its announcement until each peer has answered"
 
 
 # --- values, and the number of calls ---------------------------------------------------------------------------------
@@ -118,17 +118,17 @@ async def test_nothing_to_agree_on(cluster: Cluster) -> None:
             await peers.propose_everywhere(seq, "second")
     await cluster.sleep(A_WHILE)
     calls, seconds = peers.calls - before, cluster.now() - began
+    allowed = int(2 * idle * seconds / A_WHILE) + 20
     with catches(
         wrong="a Start() that runs a decided or forgotten instance again; a Status(), Min() or Max() that asks other "
         "peers."
     ):
-        if calls > 2 * idle * seconds / A_WHILE + 20:
+        if calls > allowed:
             started = "decided or forgotten" if also_start_decided else "forgotten"
             with about(servers=peers.names):
                 raise AssertionError(
-                    f"three peers called each other {calls} times in {seconds:.1f} s, and {idle} times in "
-                    f"{A_WHILE:g} s "
-                    f"before: they got only Status, Min, Max, and Start for instances that are {started}"
+                    f"the peers made {calls} calls in {seconds:.1f} s, expected {allowed} at most: they got only "
+                    f"Status, Min, Max, and Start for instances that are {started}"
                 )
     for seq in (*range(20), *range(24, 44)):
         for name in peers.names:
@@ -160,9 +160,8 @@ async def test_calls_while_cut_off(cluster: Cluster) -> None:
             if calls > most * 4 * seconds:
                 with about(servers=[proposer]):
                     raise AssertionError(
-                        f"{proposer}, which reaches no other peer, made {calls} calls in {seconds:.1f} s for "
-                        "one proposal, "
-                        f"expected at most {most} a second to each of 4 peers. Does it pause before it tries again?"
+                        f"{proposer}, which reaches no other peer, made {calls} calls in {seconds:.1f} s for one "
+                        f"proposal, expected at most {most} a second to each of 4 peers"
                     )
     for name in peers.names:
         cluster.untap(name)
@@ -445,13 +444,13 @@ async def test_forgotten_proposal_ends(cluster: Cluster) -> None:
         await cluster.sleep(A_WHILE)
         lose_requests(1.0)
     busy = await peers.calls_within(2 * A_WHILE)
+    allowed = 2 * idle + 10
     with catches(wrong="a proposer that never stops, because it only checks whether its instance is decided."):
-        if busy > 2 * idle + 10:
+        if busy > allowed:
             with about(servers=peers.names):
                 raise AssertionError(
-                    f"the peers made {busy} calls in {2 * A_WHILE:g} s, and {idle} before px-2 proposed in instance 0. "
-                    f"Instances 1 to 3 are decided, and Done(0) was called at all peers, so nobody should propose any "
-                    f"more: all that px-2 sends is lost, but the others can still call it"
+                    f"the peers still made {busy} calls in {2 * A_WHILE:g} s, expected {allowed} at most: px-2 "
+                    "proposed only in instance 0, and all peers are done with it"
                 )
 
 
@@ -777,7 +776,7 @@ async def test_peers_in_a_storm(cluster: Cluster) -> None:
     meanwhile = len(peers.decided)
     await check_peers(peers)
     overtaken = [seq for seq, values in peers.proposed.items() if peers.decided[seq][0] != values[0]]
-    cluster.sometimes("an instance is decided while the storm rages", meanwhile > 0)
+    cluster.sometimes("an instance is decided during the random faults", meanwhile > 0)
     cluster.sometimes("the value that was proposed first loses against another", len(overtaken) > 0)
 
 
@@ -915,7 +914,7 @@ async def test_peer_that_hears_no_answer(cluster: Cluster) -> None:
         with about(servers=peers.names):
             raise AssertionError(
                 f"px-0 and px-1 called px-2, which cannot be reached, {calls} times in {seconds:.1f} s, "
-                f"expected at most {most} calls a second from each. Do they pause before they try again?"
+                f"expected at most {most} calls a second from each"
             )
     for name in peers.names:
         cluster.untap(name)

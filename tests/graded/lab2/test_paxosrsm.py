@@ -544,7 +544,7 @@ async def test_rest(cluster: Cluster) -> None:
                 with about(servers=replicas.names):
                     raise AssertionError(
                         f"three idle replicas called each other {calls} times in {seconds:.1f} s while {what}, "
-                        f"expected at most {most} calls a second from each to each"
+                        f"expected at most {most} calls a second from one replica to another"
                     )
             before, began = sum(map(cluster.calls, replicas.names)), cluster.now()
             for _ in range(LOOKS):
@@ -554,8 +554,8 @@ async def test_rest(cluster: Cluster) -> None:
             if more > LOOKS + 2 * calls / seconds * (cluster.now() - began):
                 with about(servers=replicas.names):
                     raise AssertionError(
-                        f"the replicas called each other {more} times during {3 * LOOKS} requests GetApplied, "
-                        f"expected no more than when they are idle: GetApplied must ask nobody"
+                        f"the replicas called each other {more} times while they answered GetApplied {3 * LOOKS} times, "
+                        "expected no more calls than when they are idle"
                     )
             cluster.tap(away, Faults(request_lost=1.0))
             reachable.discard(away)

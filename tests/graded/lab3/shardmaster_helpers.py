@@ -153,7 +153,7 @@ def check_shared_out(config: Config, gids: Collection[int]) -> None:
             with about(shard=shard, rules="A3" if gids else "A3 A16"):
                 raise AssertionError(
                     f"in configuration {config.num}, shard {shard} belongs to group {gid}, expected "
-                    f"{f'one of {sorted(gids)}' if gids else 'none (0)'} (rule A3)"
+                    f"{f'one of {sorted(gids)}' if gids else 'none (0)'}"
                 )
     sizes = {gid: config.shards.count(gid) for gid in gids}
     if sizes and max(sizes.values()) - min(sizes.values()) > 1:
@@ -161,7 +161,7 @@ def check_shared_out(config: Config, gids: Collection[int]) -> None:
         with about(rules="A3"):
             raise AssertionError(
                 f"in configuration {config.num}, group {most} has {sizes[most]} shards and group {fewest} has "
-                f"{sizes[fewest]}, but they may differ by one at most (rule A3)"
+                f"{sizes[fewest]}, but they may differ by one at most"
             )
 
 
@@ -192,7 +192,7 @@ def check_fewest_moves(before: Config, after: Config) -> None:
     if len(moved) != fewest:
         with about(rules="A3"):
             raise AssertionError(
-                f"configuration {after.num} moves {len(moved)} of the shards, expected {fewest} (rule A3): "
+                f"configuration {after.num} moves {len(moved)} of the shards, expected {fewest}: "
                 f"{_needless_move(before, after, moved)}"
             )
 
@@ -235,7 +235,7 @@ def explain(before: Config, after: Config) -> Change | None:
     moved = [shard for shard, gid in enumerate(after.shards) if gid != before.shards[shard]]
     if len(moved) > 1:
         with about(rules="A4 A7"):  # a Move has moved too much, or a repeated Join has divided the shards again
-            raise AssertionError(f"{step}, shards {moved} moved, although no group joined or left (rule A4)")
+            raise AssertionError(f"{step}, shards {moved} moved, although no group joined or left")
     return Move(moved[0], after.shards[moved[0]]) if moved else None
 
 
@@ -244,7 +244,7 @@ def _check_step(before: Config, change: Change, after: Config) -> None:
     what = f"Query(-1) after {said(change)}"
     if changes_nothing(before, change):
         with about(rules="A7"):
-            expect_config(what, after, before, "that request must change nothing (rule A7)")
+            expect_config(what, after, before, "that request must change nothing")
         return
     if after.num != before.num + 1:
         with about(rules="A1 A2"):
@@ -876,7 +876,7 @@ def check_order(configs: Sequence[Config], asked: Sequence[Asked]) -> None:
             with about(shard=shard, servers=[by_change[what].by], rules="A9", answers=answers):
                 raise AssertionError(
                     f"configurations {made[what]} and {after.num} both show {by_change[what]}, which the test asked "
-                    f"for once. Was a retry or a copy executed again?"
+                    "for only once"
                 )
         made[what] = after.num
     placed: list[Placed] = []

@@ -419,7 +419,7 @@ async def test_lagging_master_catches_up(cluster: Cluster) -> None:
             with about(servers=masters.names):
                 raise NotInTime(
                     f"long after sm-2 was connected again, Min() was {lowest[0]} at sm-0 and {lowest[1]} at "
-                    f"sm-1, expected more than {before + 30}. Does sm-2 catch up by itself?"
+                    f"sm-1, expected more than {before + 30}"
                 )
 
 
