@@ -46,7 +46,7 @@ def test_the_rules_of_all_checks_are_in_their_assignments():
             assert rules_of_checks(file) <= known, file
 
 
-@pytest.mark.parametrize(("disks", "rules"), [(False, ("A3",)), (True, ())])
+@pytest.mark.parametrize(("disks", "rules"), [(False, ("A3", "A10")), (True, ())])
 def test_a_check_of_paxos_names_its_rule_only_for_peers_without_disks(disks, rules):
     async def test(cluster):
         peers = await Peers.start(cluster, 3, disks=disks)

@@ -327,7 +327,7 @@ class Service(Asking):
                     )
             await self.check(ck, "alone", "1", f"{server} answered that Put while it could not reach the other server")
             if cluster.parameters.get("timeouts", True):
-                with about(rules="B12"):
+                with about(rules="B12 A1"):
                     raise AssertionError(
                         f"{before} was followed by {after} while a Put waited, although both servers could reach the "
                         "view service"

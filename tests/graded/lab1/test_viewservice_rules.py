@@ -238,11 +238,12 @@ async def test_restarted_backup_is_announced(cluster: Cluster) -> None:
         await players.ping("pb-2", 0)
         alive = {"pb-1": NEWEST, "pb-2": NEWEST}
         view = await players.rounds(alive, lambda view: view.viewnum > before.viewnum and view.backup == "pb-2")
-        expect_roles(view, "pb-1", "pb-2", "pb-2 has restarted and is alive")
-        if view.viewnum == before.viewnum:
-            raise AssertionError(
-                f"GetView() still gave {view} after pb-2 sent Ping(0), expected a new view: pb-2 needs the data again"
-            )
+        with about(rules="A4 A1"):
+            expect_roles(view, "pb-1", "pb-2", "pb-2 has restarted and is alive")
+            if view.viewnum == before.viewnum:
+                raise AssertionError(
+                    f"GetView() still gave {view} after pb-2 sent Ping(0), expected a new view: pb-2 has lost its data"
+                )
 
     await play_from_view_1(cluster, scenario)
 

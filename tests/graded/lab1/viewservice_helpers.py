@@ -74,7 +74,7 @@ class Players:
         """
         for earlier, later in pairwise(self._current):
             if later != earlier and later.viewnum <= earlier.viewnum:
-                with about(view=later.viewnum, rules="A5", answers=[later, earlier]):
+                with about(view=later.viewnum, rules="A3 A5", answers=[later, earlier]):
                     raise AssertionError(
                         f"GetView() gave {earlier} and then {later}, but a new view needs a higher number"
                     )
@@ -172,7 +172,7 @@ def check_succession(earlier: View, later: View, acknowledged: set[int], context
             raise AssertionError(f"{earlier} was followed by {later}, {problem}{context}")
 
     if later.viewnum != earlier.viewnum + 1:
-        fail("A5", f"expected number {earlier.viewnum + 1}: views are numbered without gaps")
+        fail("A3 A5", f"expected number {earlier.viewnum + 1}: views are numbered without gaps")
     if earlier.viewnum not in acknowledged:
         fail("A5", f"but {earlier.primary} never sent Ping({earlier.viewnum}) to acknowledge it")
     if earlier.viewnum and (not later.primary or later.primary not in (earlier.primary, earlier.backup)):

@@ -118,7 +118,7 @@ class Peers:
         self.proposers.setdefault(seq, set()).add(self.names[number])
         request = Start(seq, value)
         self._starts.setdefault(seq, []).append(request)
-        with about(instance=seq), self._breach(rules="A10"):
+        with about(instance=seq), self._breach(rules="A10 A13"):
             await self.cluster.call(self.names[number], request)
 
     async def propose_everywhere(self, seq: int, value: str = "") -> None:
@@ -211,7 +211,7 @@ class Peers:
             with (
                 self._about_status(name, seq, self._knowing[name, seq]),
                 about(values=[self.decided[seq][0]]),
-                self._breach(rules="A12"),
+                self._breach(rules="A2 A12"),
             ):
                 raise AssertionError(f"Status({seq}) at {name} gave Pending, but {name} had already given {before}")
         return status
@@ -238,7 +238,7 @@ class Peers:
             with self._about_status(name, seq, earlier), about(servers=[who], values=[value, first]), breach:
                 raise AssertionError(f"{name} decided {new} for instance {seq}, but {who} had decided {old}{when}")
         if value not in self.proposed.get(seq, []):
-            breach = self._breach(rules="A3 A10" if "" in self.proposed.get(seq, []) else "A3")  # A10 allows ""
+            breach = self._breach(rules="A3 A10")
             with self._about_status(name, seq, *self._starts.get(seq, [])[:3]), about(values=[value]), breach:
                 raise AssertionError(
                     f"{name} decided {shown(value)} for instance {seq}, which nobody had proposed there"
@@ -332,6 +332,7 @@ class Peers:
             with (
                 self._about_status(name, seq, starts.get(expected), starts.get(value)),
                 about(values=[value, expected]),
+                self._breach(rules=self._rules_of_agreement(seq)),
             ):
                 raise AssertionError(f"{name} decided {wrong} for instance {seq}, expected {right}")
 

@@ -672,7 +672,7 @@ async def test_own_vote(cluster: Cluster) -> None:
     await cluster.kill("px-2")
     cluster.deafen("px-0")
     await peers.propose(0, 0, "own")
-    with catches(hang="a peer that sends messages to itself over the network."):
+    with catches(hang="a peer that sends messages to itself over the network."), about(rules="A4 A8"):
         await peers.until_decided(0)
 
 

@@ -221,7 +221,7 @@ async def ask_each_master_without(service: Service, gid: int, change: Join) -> N
     for master in service.masters:
         clerk = f"mck-at-{master}"
         await service.cluster.start("masterclerk", clerk, servers=[master])
-        with catches(hang="a master that repeats moves which another master has completed."), about(rules="B3"):
+        with catches(hang="a master that repeats moves which another master has completed."), about(rules="B3 B8"):
             await service.answer(service.change(change, clerk), f"Join({change.gid}, …) by {clerk}")
 
 

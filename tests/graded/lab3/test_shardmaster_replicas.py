@@ -93,7 +93,7 @@ async def test_min_waits_for_a_dead_master(cluster: Cluster) -> None:
         if (
             found[1] - found[0] >= 5
         ):  # it may still pass the few instances that sm-2 had applied, because it may rise late
-            with about(asked="sm-0", request="Min", servers=["sm-2"], answers=reversed(mins)):
+            with about(asked="sm-0", request="Min", servers=["sm-2"], answers=reversed(mins), rules="A8 A14"):
                 raise AssertionError(
                     f"Min() at sm-0 rose from {found[0]} to {found[1]} during ten more changes, although sm-2 is dead"
                 )
