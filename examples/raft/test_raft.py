@@ -16,7 +16,8 @@ SUITE = "raft"
 async def test_first_election(cluster: Cluster) -> None:
     """Three peers elect a leader, and keep it.
 
-    Catches: no election; timeouts that are not random; heartbeats that do not restart the election timer.
+    Catches: an election that never begins; timeouts that are not random; heartbeats that do not restart the election
+    timer.
     """
     async with peers(cluster, 3) as group:
         term = (await group.state(await group.leader())).term
@@ -182,7 +183,7 @@ async def test_half_of_the_votes(cluster: Cluster) -> None:
 async def test_candidate_yields(cluster: Cluster) -> None:
     """A candidate that hears from the leader of its term follows it, and keeps its vote.
 
-    Catches: a candidate that goes on; a vote that is cleared whenever a peer becomes a follower.
+    Catches: a candidate that ignores the leader; a vote that is cleared whenever a peer becomes a follower.
     """
     async with stage(cluster) as it:
         term = (await votes_of_next_election(it, 0))[0].request.term

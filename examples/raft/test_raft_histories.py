@@ -44,7 +44,7 @@ async def act_out(peer: Leading, *scenes: Callable[[], Awaitable[None]], terms: 
 async def test_history_of_elections(cluster: Cluster) -> None:
     """One of five peers keeps the rules about terms and votes in a random history.
 
-    Catches: a rule that is missing for one kind of message, or in one role; a vote that does not restart the timer.
+    Catches: a rule that is missing for one kind of message, or in one state; a vote that does not restart the timer.
     """
     async with history(cluster, "A", 5) as peer:
         await peer.following.only_candidates()
@@ -67,7 +67,7 @@ async def test_history_of_logs(cluster: Cluster) -> None:
 async def test_history_of_four_peers(cluster: Cluster) -> None:
     """One of four peers keeps the rules about logs in a random history.
 
-    Catches: half of the peers that count as a majority; a leader that needs more than a majority.
+    Catches: a leader that takes half of the peers for a majority; a leader that needs more than a majority.
     """
     async with history(cluster, "B", 4) as peer:
         await act_out(peer, peer.is_cut_off_as_a_leader, peer.repairs_a_straggler, terms=2)

@@ -214,7 +214,8 @@ async def test_follower_commits_what_it_has_compared(cluster: Cluster) -> None:
     """A follower commits only as far as the request goes.
 
     It has a wrong entry at index 2. The new leader has committed another one there, but sends only a heartbeat after
-    index 1. Catches: `min(leader_commit, the end of the log)`; a `commit_index` that falls.
+    index 1. Catches: a follower that commits up to `min(leader_commit, the end of the log)`; a `commit_index` that
+    falls.
     """
     async with stage(cluster) as it:
         await it.give(entries(1, "ax"))

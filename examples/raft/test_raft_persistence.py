@@ -281,7 +281,7 @@ async def test_slow_disk_applies_once(cluster: Cluster) -> None:
 async def test_deposed_while_saving(cluster: Cluster) -> None:
     """A leader that is deposed while it waits for its disk sends nothing in the new term.
 
-    Catches: a role that is checked before an `await`, and a term that is read after it.
+    Catches: a peer that checks that it leads before an `await`, and reads its term after it.
     """
     async with stage(cluster, disk=True) as it:
         await it.elect()

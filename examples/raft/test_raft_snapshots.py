@@ -61,7 +61,7 @@ async def fall_behind(cluster: Cluster, faults: Faults, by_dying: bool) -> None:
 async def test_snapshot_after_a_partition(cluster: Cluster) -> None:
     """A peer that was cut off gets a snapshot.
 
-    Catches: a leader that sends none, or does not go on after it; a snapshot that does not reach the machine.
+    Catches: a leader that sends no snapshot, or does not go on after it; a snapshot that does not reach the machine.
     """
     await fall_behind(cluster, NONE, by_dying=False)
 

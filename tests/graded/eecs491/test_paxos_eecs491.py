@@ -16,6 +16,6 @@ async def test_max(cluster: Cluster) -> None:
     """Max() counts decided instances, and no unused ones.
 
     The peers get Status() and Done() for unused instances. Then px-2 hears of an instance only when it is decided.
-    Catches: a Max() that is 0 at the start, or that Status() or Done() raises; a Max() that ignores announcements.
+    Catches: a Max() that is 0 at the start, or rises with Status() or Done(); a Max() that ignores announcements.
     """
     await check_what_raises_max(await isolated_peers(cluster, count=3))

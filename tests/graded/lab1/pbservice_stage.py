@@ -250,7 +250,7 @@ class Pair(StoreStage):
     async def primary_and_backup_swap_roles(self) -> None:
         """Let a late Ping(0) make the backup primary, and the primary its backup. Then write and read.
 
-        Catches: a server that still uses state, or obeys a message, from its earlier role.
+        Catches: a server that still uses state, or obeys a message, from its time as primary or backup.
         """
         await self._swap()
         await self._write_and_read()
@@ -258,7 +258,8 @@ class Pair(StoreStage):
     async def primary_and_backup_swap_roles_twice(self) -> None:
         """Swap the roles twice, so that a later view has the same primary and backup.
 
-        Catches: a message or a reply from an older view that counts because the same servers have the same roles again.
+        Catches: a message or a reply from an older view that counts because the same servers are primary and backup
+        again.
         """
         await self.primary_and_backup_swap_roles()
         await self._settle(2 * SOON)

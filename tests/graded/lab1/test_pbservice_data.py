@@ -271,7 +271,7 @@ async def test_lost_reply_of_backup(cluster: Cluster) -> None:
     expect_letters(other, "k", value, "AB", "both Appends were answered")
     await service.kill_primary("pb-1")
     with catches(
-        wrong="a primary that goes on to B while A is unconfirmed, so that the two servers execute them in different "
+        wrong="a primary that forwards B while A is unconfirmed, so that the two servers execute them in different "
         "orders."
     ):
         await service.check(other, "k", value, UNCHANGED)

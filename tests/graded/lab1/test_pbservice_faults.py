@@ -439,7 +439,7 @@ async def test_replaced_while_requests_wait(cluster: Cluster) -> None:
     clerks = [await service.clerk(name) for name in ("reader", "writer")]
     await service.put(clerks[1], "a", "1")
     with catches(
-        wrong="a primary that does not check its role again after a call, after a pause between two tries, or after "
+        wrong="a primary that does not check the view again after a call, after a pause between two tries, or after "
         "it has waited for a lock."
     ):
         await replace_while_requests_wait(service, clerks, get_first=True, confirms=True)

@@ -229,8 +229,7 @@ async def test_restarted_backup_is_announced(cluster: Cluster) -> None:
     """A restarted backup is announced by a new view.
 
     The backup sends Ping(0), because it has lost its data. The primary cannot learn of this without a new view.
-    Catches: a view server that does not change the view. Then the backup never gets the data again, but may become
-    primary.
+    Catches: a view server that keeps the view, so that the backup never gets the data again.
     """
 
     async def scenario(players: Players) -> None:

@@ -34,10 +34,7 @@ async def test_minority_of_promises(cluster: Cluster) -> None:
     """
     peers = await isolated_peers(cluster)
     await ballot(peers, 0, 0, "old", promises="12", votes="12")
-    with catches(
-        wrong="a proposer that continues with two of five promises. Such a proposer can get a majority for another "
-        "value."
-    ):
+    with catches(wrong="a proposer that continues with two of five promises."):
         await ballot(peers, 4, 0, "new", promises="3", votes="123")
         peers.part("0", "1234")
         await peers.until_decided(0, among=peers.names[1:])

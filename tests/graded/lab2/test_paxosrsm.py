@@ -554,8 +554,8 @@ async def test_rest(cluster: Cluster) -> None:
             if more > LOOKS + 2 * calls / seconds * (cluster.now() - began):
                 with about(servers=replicas.names):
                     raise AssertionError(
-                        f"the replicas called each other {more} times while they answered GetApplied {3 * LOOKS} times, "
-                        "expected no more calls than when they are idle"
+                        f"the replicas made {more} calls while they answered GetApplied {3 * LOOKS} times, "
+                        "expected no more than when they are idle"
                     )
             cluster.tap(away, Faults(request_lost=1.0))
             reachable.discard(away)
