@@ -31,7 +31,8 @@ class _OrderFile(msgspec.Struct):
 def in_learning_order(course: Course, items: Iterable[GradedItem]) -> list[GradedItem]:
     """Sort tests into the order in which students should pass them.
 
-    Tests that the stages do not order follow their suites, their parts, and then their order in `items`.
+    Tests that the stages do not order follow their suites and their parts. Within a part, scenarios come first, then
+    sweeps, and then random faults. The order in `items` decides the rest.
     """
     labs = [lab.name for lab in (*course.labs, *course.known.values())]
 
@@ -40,7 +41,8 @@ def in_learning_order(course: Course, items: Iterable[GradedItem]) -> list[Grade
         # Split the part's name into numbers and single characters other than "+": "10A+" gives "10" and "A".
         pieces = re.findall(r"\d+|[^\d+]", item.grade.part)
         part = [(len(piece), piece) for piece in pieces]  # with the length first, "2" sorts before "10"
-        return labs.index(item.suite.lab), item.position, suites.index(item.suite.name), part
+        kind = item.combines_faults, item.has_episodes
+        return labs.index(item.suite.lab), item.position, suites.index(item.suite.name), part, kind
 
     return sorted(items, key=key)
 

@@ -38,6 +38,16 @@ def test_a_lab_without_stages_follows_its_parts_and_tests(tmp_path):
     assert [item.name for item in in_learning_order(course, select(course, []))] == ["test_b", "test_c", "test_a"]
 
 
+@pytest.mark.parametrize("stages", [[], [["toy"]]])
+def test_within_a_part_scenarios_come_before_sweeps_and_random_faults(tmp_path, stages):
+    sweep = TEST.format("sweep", "A").replace("within=9", "within=9, episodes=1")
+    tests = [TEST.format("storm", "A"), sweep, TEST.format("plain", "A")]
+    (tmp_path / "test_toy_more.py").write_text('from labs.testing import graded\nSUITE = "toy"\n' + "".join(tests))
+    course = course_with(tmp_path, *stages)
+    names = [item.name.removeprefix("test_") for item in in_learning_order(course, select(course, []))]
+    assert names == ["b", "c", "plain", "sweep", "storm", "a"]
+
+
 def test_a_test_cannot_be_in_two_stages(tmp_path):
     with pytest.raises(BadUsage, match="the stages list 'toy::test_a' twice"):
         course_with(tmp_path, ["toy::test_a"], ["toy::test_a"])
