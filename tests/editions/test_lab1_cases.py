@@ -45,7 +45,7 @@ def test_without_b12_the_next_primary_may_answer_for_one_that_waits(tmp_path):
 def test_with_b12_the_failure_names_the_server_that_answered(tmp_path):
     said = output(tmp_path, [BLOCKING_PRIMARY], "pbservice::test_silent_backup", status=1)
     assert 'pb-2 answered Put("alone", "1")' in said
-    assert "Do Pings continue" in said
+    assert "both servers could reach the view service" in said
     assert "pb-1, the primary, answered" not in said
 
 
@@ -65,9 +65,9 @@ def test_without_b12_a_replaced_primary_must_not_take_a_timeout_for_a_confirmati
     assert "pb-1 answered that Put while it could not reach the other server" in said
 
 
-def test_the_hint_names_the_view_service_that_ignores_a_restart(tmp_path):
+def test_the_failure_shows_that_the_view_service_has_ignored_a_restart(tmp_path):
     said = output(tmp_path, [IGNORED_RESTART], "pbservice::test_lone_primary_restarts", status=1)
-    assert "vs, the view service, made no new view" in said
+    assert "The view is still View(" in said
 
 
 def test_in_2015_no_sweep_restarts_the_first_primary_while_it_is_alone(tmp_path):

@@ -95,3 +95,13 @@ def test_each_failed_check_of_each_test_names_a_rule_of_its_course(lab, edition)
         named = {re.match(r"Rule (\w+)", line)[1] for line in lines}
         assert named, (item.key, symptom, cause)
         assert named <= known, (item.key, lines)
+
+
+def test_a_max_that_is_too_low_quotes_what_max_must_count():
+    async def test(cluster):
+        peers = await Peers.start(cluster, 3)
+        await peers.expect_max(0, 5, "")
+
+    (item,) = select(inherited_course(), ["paxos::test_max"])
+    (line,) = item.rules_for(run(test, "lab2_kvpaxos").finding)
+    assert line.startswith("Rule A11: Max counts undecided and forgotten instances")

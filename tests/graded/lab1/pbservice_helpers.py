@@ -329,8 +329,8 @@ class Service(Asking):
             if cluster.parameters.get("timeouts", True):
                 with about(rules="B12 A1"):
                     raise AssertionError(
-                        f"{before} was followed by {after} while a Put waited, although both servers could reach the "
-                        "view service"
+                        f"{server} answered {what} in view {after.viewnum}, expected view {before.viewnum} to stay: "
+                        "both servers could reach the view service"
                     )
 
     async def kill_primary(self, name: str = "", after_put: bool = True) -> View:

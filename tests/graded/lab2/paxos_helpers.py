@@ -275,7 +275,10 @@ class Peers:
         """Check the reply of a peer to Max()."""
         name, highest = self.names[number], await self.max(number)
         answers = [self._maxes[name], *self._starts.get(expected, [])[:1]]
-        with about(asked=name, request="Max", instance=expected if expected >= 0 else None, answers=answers):
+        with (
+            about(asked=name, request="Max", instance=expected if expected >= 0 else None, answers=answers),
+            self._breach(rules="A11"),
+        ):
             expect_equal(f"Max() at {name}", highest, expected, hint)
 
     # --- waiting -----------------------------------------------------------------------------------------------------
