@@ -188,7 +188,7 @@ async def test_server_catches_up_from_a_snapshot(cluster: Cluster) -> None:
 
 @graded(part="E", points=1, within=180.0, rules="E1 E3 E4")
 async def test_service_in_a_storm(cluster: Cluster) -> None:
-    """The service stays linearizable in a storm with restarts.
+    """The service stays linearizable through random faults with restarts.
 
     Looks for: mistakes that no other test looks for.
     """

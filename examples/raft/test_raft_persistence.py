@@ -136,7 +136,7 @@ async def storm(group: Group, faults: Faults | None = None) -> None:
 
 @graded(part="C", points=1, within=180.0, rules="B1 C1")
 async def test_storm(cluster: Cluster) -> None:
-    """Five peers stay safe in a storm of partitions, pauses and restarts.
+    """Five peers stay safe through random partitions, pauses and restarts.
 
     Looks for: mistakes that no other test looks for.
     """
@@ -146,7 +146,7 @@ async def test_storm(cluster: Cluster) -> None:
 
 @graded(part="C", points=1, within=180.0, rules="B1 C1")
 async def test_storm_with_a_bad_network(cluster: Cluster) -> None:
-    """Three peers stay safe in a storm that begins with lost, doubled and late messages.
+    """Three peers stay safe through random faults that begin with lost, doubled and late messages.
 
     Catches: a request or a vote that has an effect twice.
     """

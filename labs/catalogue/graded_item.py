@@ -13,6 +13,7 @@ from labs.course.manifest import Suite
 from labs.course.stages import StagePosition
 from labs.scoring.failure_headlines import with_program
 from labs.support.exit_status import BadUsage
+from labs.support.moved_names import FORMER_TITLES
 from labs.support.paths import display_path
 from labs.traces.findings import Finding, Hint
 
@@ -121,10 +122,16 @@ class GradedItem:
         return f"{self.file}::{self.name}"
 
     @property
+    def own_names(self) -> tuple[str, ...]:
+        """The name of the test's function, its title, and the title that a release had for it."""
+        former = FORMER_TITLES.get(self.grade.title)
+        return (self.name, self.grade.title, former) if former else (self.name, self.grade.title)
+
+    @property
     def names_in_stages(self) -> tuple[str, ...]:
         """The names by which a stage of the manifest can list this test, the narrowest first."""
         suite = self.suite.name
-        return f"{suite}::{self.name}", f"{suite}::{self.grade.title}", f"{suite}::{self.grade.part}", suite
+        return *(f"{suite}::{name}" for name in (*self.own_names, self.grade.part)), suite
 
     @property
     def stage_name(self) -> str:
@@ -133,7 +140,7 @@ class GradedItem:
 
     def is_called(self, word: str) -> bool:
         """Whether `word` is the name of the test's function or its title, in upper or lower case."""
-        return word.lower() in (self.name.lower(), self.grade.title.lower())
+        return word.lower() in map(str.lower, self.own_names)
 
     def for_episode(self, episode: str | None) -> "GradedItem":
         """Return a copy of this test that runs only `episode`. Without an episode, return the test unchanged.

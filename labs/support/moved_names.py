@@ -97,6 +97,29 @@ RENAMED_NAMES = {
     "labs.storm": {"Blow": "Fault"},
 }
 """For each module that a release has made public, the names in it that have changed: the new name by the old one."""
+FORMER_TITLES = {
+    "Identical requests are all executed, and late copies of a request are not": "Identical Appends are all executed",
+    "When the primary restarts, it and its backup change places in one view": (
+        "When the primary restarts, it and its backup change roles in one view"
+    ),
+    "One or two lost Pings, or a late reply to one, do no harm": "One or two lost Pings do not count as a death",
+    "A Put waits for a silent backup until it replies or leaves the view": "A silent backup confirms nothing",
+    "Any majority can decide, and the other peers can learn its decisions": "Any majority can decide, whoever is in it",
+    "One group serves all shards, also if a clerk restarts or servers hang": "One group serves all shards",
+    "The service stays linearizable through random faults with restarts": (
+        "The service stays linearizable in a storm with restarts"
+    ),
+    "Five peers stay safe through random partitions, pauses and restarts": (
+        "Five peers stay safe in a storm of partitions, pauses and restarts"
+    ),
+    "Three peers stay safe through random faults that begin with lost, doubled and late messages": (
+        "Three peers stay safe in a storm that begins with lost, doubled and late messages"
+    ),
+}
+"""The released title of a graded test, by its present title. Commands and settings may name the test by either.
+
+The title of a sweep must not change, because it decides which episodes give the points.
+"""
 
 
 def add_old_names(namespace: dict[str, object]) -> None:

@@ -5,6 +5,7 @@ import re
 
 import pytest
 
+from labs.catalogue.discovery import graded_items
 from labs.course.rule_statements import rule_statements
 from tests.commands import ROOT
 from tests.lab_helpers.hints import hints_in
@@ -34,10 +35,12 @@ def test_messages_and_hints():
 
 
 @pytest.mark.parametrize("edition", EDITIONS)
-def test_stages_and_rules(edition):
+def test_titles_stages_and_rules(edition):
     course = course_of(edition)
     labs = course.known.values()
     texts = [stage.title for lab in labs for stage in lab.stages]
     texts += [statement for lab in labs for statement in rule_statements(course, lab).values()]
-    assert len(texts) > 100
+    tests = [item for suite in course.suites for item in graded_items(course, suite, generated=True).values()]
+    texts += [item.grade.title for item in tests]
+    assert len(texts) > 300
     assert with_our_words(texts) == []

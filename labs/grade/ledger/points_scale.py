@@ -19,6 +19,7 @@ from labs.grade.ledger.old_suites import RELEASED_SIZES
 from labs.grade.ledger.suggested_commands import CommandBuilder
 from labs.scoring.results import Attempt, Points
 from labs.support.exit_status import BadUsage
+from labs.support.moved_names import FORMER_TITLES
 from labs.support.paths import display_path, root
 
 
@@ -136,7 +137,7 @@ def name(course: Course, header: JournalHeader) -> str:
 
 def _selects_part_or_rule(targets: Iterable[str], tests: list[Attempt]) -> bool:
     """Whether a target like `suite::X` selects a part or a rule, which means that X is no test's title or name."""
-    titles = {test.title.lower() for test in tests}
+    titles = {title.lower() for test in tests for title in (test.title, FORMER_TITLES.get(test.title, test.title))}
     names = {test.test.rpartition("::")[2].lower() for test in tests}
     endings = {target.partition("::")[2].lower() for target in targets}
     return bool(endings - titles - names - {""})

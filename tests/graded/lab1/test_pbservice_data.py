@@ -76,7 +76,7 @@ async def append_without_reply(service: Service, ck: Clerk, other: Clerk) -> "as
 
 @graded(part="B+", points=1, within=40.0, rules="B2", symptom="wrong")
 async def test_equal_appends(cluster: Cluster) -> None:
-    """Identical Appends are all executed.
+    """Identical requests are all executed, and late copies of a request are not.
 
     Two clerks append the same text again and again. In the simulation, late copies of their requests follow, one of
     them after some seconds. None may be executed. That part does not count for points.

@@ -657,7 +657,7 @@ async def expect_to_stay(service: Service, part: str, silent: bool) -> None:
 
 @graded(part="B+", points=0.25, within=60.0, rules="B12 A1 B9")
 async def test_lost_pings(cluster: Cluster) -> None:
-    """One or two lost Pings do not count as a death.
+    """One or two lost Pings, or a late reply to one, do no harm.
 
     The Pings of the primary are lost for less than two intervals, and then those of the backup. First the lost Pings
     fail at once, and then they just get no reply. If a server pings once per interval, the view server never misses

@@ -99,7 +99,7 @@ async def test_primary_dies_after_answering(cluster: Cluster) -> None:
 
 @graded(part="B+", points=1, within=40.0, rules="B3", symptom="wrong")
 async def test_silent_backup(cluster: Cluster) -> None:
-    """A silent backup confirms nothing.
+    """A Put waits for a silent backup until it replies or leaves the view.
 
     For five seconds, primary and backup hear nothing from each other, but both can reach the view service. As long as
     the view stays the same, a Put must not be answered.

@@ -192,7 +192,7 @@ async def test_promotion_and_recruiting_in_one_view(cluster: Cluster) -> None:
 
 @graded(part="A+", points=1, within=20.0, rules="A1 A4 A11", symptom="wrong")
 async def test_restarted_primary_becomes_backup_at_once(cluster: Cluster) -> None:
-    """When the primary restarts, it and its backup change roles in one view.
+    """When the primary restarts, it and its backup change places in one view.
 
     The primary sends Ping(0): it is alive but has lost its data. The very next view must have it as backup. In a second
     scenario, the primary restarts before the backup has pinged the current view number. The backup must become primary

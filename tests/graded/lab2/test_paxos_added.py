@@ -794,7 +794,7 @@ async def ask(peers: Peers, number: int, seq: int) -> None:
 
 @graded(part="A+", points=0.5, within=90.0, rules="A8 A10", symptom="hang")
 async def test_any_majority(cluster: Cluster) -> None:
-    """Any majority can decide, whoever is in it.
+    """Any majority can decide, and the other peers can learn its decisions.
 
     Eight times, one of three peers is cut off, and one of the other two proposes. So a peer may have to vote although
     it has missed earlier agreements. In the simulation, all links are then repaired, and each peer must learn what it

@@ -9,7 +9,7 @@ SUITE = "shardkv"
 
 @graded(part="B+", points=0.5, within=90.0, rules="B3 B1", symptom="hang")
 async def test_one_group(cluster: Cluster) -> None:
-    """One group serves all shards.
+    """One group serves all shards, also if a clerk restarts or servers hang.
 
     The only group joins. One clerk puts and appends to a key in each shard, and another clerk reads them. Looks for: a
     group that does not learn its first configuration, or that waits for the data of shards that nobody had before.
