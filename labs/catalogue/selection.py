@@ -298,7 +298,7 @@ def named_by_keyword(course: Course, items: Sequence[GradedItem], keyword: str) 
 
 
 def _with_title(items: Sequence[GradedItem], part: str) -> list[GradedItem]:
-    return [item for item in items if part.lower() in item.grade.title.lower()]
+    return [item for item in items if any(part.lower() in name.lower() for name in item.own_names)]
 
 
 def _with_word(course: Course, items: Sequence[GradedItem], word: str) -> list[GradedItem]:

@@ -25,6 +25,7 @@ def test_a_released_title_still_names_its_test(title, former, tmp_path):
     name = f"{item.suite.name}::{former}"
     assert not item.grade.episodes
     assert select(course, [former]) == select(course, [name]) == [item]
+    assert item in select(course, [item.suite.name], former[:-3])
     assert name in item.names_in_stages
     (tmp_path / "course.toml").write_text(f'labs = ["{item.suite.lab}"]\npoints."{name}" = 7\n')
     assert [test.points for test in catalogue(read_course(str(tmp_path)), [item.key])] == [7]
