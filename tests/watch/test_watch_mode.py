@@ -260,15 +260,16 @@ def test_watching_while_a_mistake_is_corrected_and_a_syntax_error_is_made(mine: 
     wrong = core_of(mine).read_text()
     selection = ["viewservice", "-k", "first_primary or waits_for_ack", "--world", world, "-n0", "--submission", mine]
     with Watching(*selection) as watching:
-        watching.until("Next: Viewserver waits for primary to ack view")
+        watching.until('in the test "Viewserver waits for primary to ack view"')
         watching.until("Watching for changes")
         core_of(mine).write_text(wrong + "\n")
         read = watching.until("The earlier tests still pass. Watching for changes")
         assert not any("First primary" in line for line in read)
         record = Record(Options(course=inherited_course(), submission=mine))
-        assert record.has_passed(*select(inherited_course(), ["viewservice::test_first_primary"]))
+        (earlier,) = select(inherited_course(), ["viewservice::test_first_primary"])
+        assert record.verdict(earlier, world).passes(record.code(earlier))
         core_of(mine).write_text(right)
-        watching.until("Since the last run: 1 fixed.")
+        watching.until("(1 fixed)")
         watching.until("2 passed in")
         watching.until("Watching for changes")
 
@@ -276,7 +277,7 @@ def test_watching_while_a_mistake_is_corrected_and_a_syntax_error_is_made(mine: 
         read = watching.until("Python cannot parse the code")
         assert any("core.py, line" in line for line in read)
         core_of(mine).write_text(wrong)
-        watching.until("Since the last run: 1 newly failing.")
+        watching.until("(1 newly failing)")
         watching.end()
 
 
@@ -340,7 +341,7 @@ def test_the_tests_that_a_save_has_fixed_are_counted_over_all_its_runs(mine: Pat
         roles.write_text(right)
         read = "".join(watching.until("Watching for changes"))
         assert "3 passed, 1 failed" in read
-        assert re.findall(r"Since the last run: (\d+) fixed", read)[-1] == "3"
+        assert re.findall(r"\((\d+) fixed", read)[-1] == "3"
         watching.end()
 
 
