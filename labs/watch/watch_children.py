@@ -24,12 +24,13 @@ from labs.scoring.results import (
     ATTEMPTS_FILE,
     RESULT_FILE,
     Attempt,
+    Failure,
     RunResult,
     by_test,
     failures_in_order,
     read_attempts,
 )
-from labs.screen.last_screen import DETAILS_FILE
+from labs.screen.last_screen import DETAILS_FILE, SCREEN_FILE
 from labs.support.paths import python_path
 from labs.support.run_folders import Run
 from labs.watch.watch_plan import WatchRun
@@ -41,8 +42,13 @@ VIEWER_STOP_TIMEOUT: Final = 1.0
 _LAB: Final = (sys.executable, "-P", "-m", "labs")
 _NOT_STARTED: Final = (126, 127)
 """The exit statuses of a shell that cannot start its command."""
-_LESS_OPTIONS: Final = r"-R -c -Ps?e:Space shows more\. .q returns to the tests\.$"
-"""Keep colours, begin in the top row, and name the keys in the last row. Space is named only if more text follows."""
+_LESS_OPTIONS: Final = r"-R -c -+F -+X -Ps?e:Space shows more\. .q returns to the tests\.$"
+"""Keep colours, begin in the top row, wait for `q`, restore the screen afterwards, and name the keys in the last row.
+
+Space is named only if more text follows.
+"""
+_NOT_RUN: Final = ("not loaded", "not built")
+"""The causes of a failure in which none of the solution's code has run."""
 
 
 def _environment() -> dict[str, str]:
@@ -59,8 +65,33 @@ class WatchedFailure(NamedTuple):
 
     @property
     def details(self) -> Path:
-        """The file with all details. It is missing if there are none, as for code that is not written yet."""
+        """The file with all details. It is missing if the run could not write it."""
         return self.folder / DETAILS_FILE
+
+    @property
+    def has_run(self) -> bool:
+        """Whether the test could load the solution."""
+        return self._failure.cause not in _NOT_RUN
+
+    @property
+    def is_unwritten(self) -> bool:
+        """Whether the test has only reached code that is not written yet, so that there is nothing to look at."""
+        return self._failure.finding.unwritten is not None
+
+    @property
+    def can_be_debugged(self) -> bool:
+        """Whether `lab debug` can step through the run."""
+        return bool(self._failure.debug)
+
+    @property
+    def hint(self) -> str:
+        """What the test looks for, or "" if the failure has no hint."""
+        return self._failure.catches
+
+    @property
+    def _failure(self) -> Failure:
+        assert self.attempt.failure
+        return self.attempt.failure
 
 
 class TestProcess:
@@ -110,7 +141,7 @@ class TestProcess:
             tests = msgspec.json.decode((self._folder / RESULT_FILE).read_bytes(), type=RunResult).tests
         except (OSError, msgspec.MsgspecError):
             return None
-        if all(test.cause in ("not loaded", "not built") for test in tests):
+        if all(test.cause in _NOT_RUN for test in tests):
             return None
         failed = {test.id.removesuffix("[sim]").removesuffix("[process]") for test in failures_in_order(tests)}
         return failed | (failing_tests(self._options) & self._tests.keys())
@@ -121,13 +152,27 @@ class TestProcess:
         passed = [attempts for attempts in by_test_and_world if all(each.status == "passed" for each in attempts)]
         self._record.add_results((self._tests[attempts[0].item_id], attempts) for attempts in passed)
 
+    def screen(self) -> str:
+        """Return the last screen, with colours, if the run has left it to the watch. Otherwise return ""."""
+        try:
+            return (self._folder / SCREEN_FILE).read_text(encoding="utf-8", errors="replace")
+        except OSError:
+            return ""
+
     def failure(self) -> WatchedFailure | None:
-        """Return the failure that the run has shown, if any."""
+        """Return the failure on the run's last screen, if any."""
         with suppress(OSError, ValueError, msgspec.MsgspecError):
             for attempt in failures_in_order(read_attempts(self._folder / ATTEMPTS_FILE)):
-                if attempt.failure and attempt.item_id in self._tests:
+                if attempt.failure and attempt.item_id in self._tests and not _is_unbuilt(attempt):
                     return WatchedFailure(self._folder, self._tests[attempt.item_id], attempt)
         return None
+
+
+def _is_unbuilt(attempt: Attempt) -> bool:
+    """Whether a test has failed only because its build has. The last screen leaves such tests out."""
+    failure = attempt.failure
+    is_outside = failure and failure.cause in (*_NOT_RUN, "machine limit") and not failure.finding.error
+    return bool(is_outside and attempt.status != "error")
 
 
 def _prepare_child(watch: int) -> None:
@@ -155,6 +200,11 @@ def _end_with_children(parent: psutil.Process) -> None:
             with suppress(psutil.Error):
                 process.send_signal(number)
         _, alive = psutil.wait_procs(alive, VIEWER_STOP_TIMEOUT)
+
+
+def pager_restores_screen() -> bool:
+    """Whether the pager is `less`. Another one may leave its text on the screen."""
+    return "less" in (os.environ.get("PAGER", "").strip() or "less") and shutil.which("less") is not None
 
 
 def page(text: str, scratch: Path) -> None:
@@ -191,7 +241,7 @@ class DiagramProcess:
             )
 
     def result(self) -> str | None:
-        """Return the command's output as one line, or None if it still runs."""
+        """Return the command's output, or None if it still runs."""
         if self._process.poll() is None:
             return None
-        return "  ".join(self._output.read_text(errors="replace").splitlines())
+        return self._output.read_text(errors="replace").strip()

@@ -1,18 +1,19 @@
-"""The hints that the keys of `lab test --watch` show: those of a stage, one more at a time."""
+"""The hints that the keys of `lab test --watch` show: that of the failed test, then those of its stage."""
 
 import re
-from collections import Counter
-from typing import ClassVar, Final
+from typing import ClassVar, Final, NamedTuple
 
 from rich.console import Console, ConsoleOptions, RenderResult
 from rich.markdown import Markdown, MarkdownElement, TableElement
 from rich.table import Table
+from rich.text import Text
 from rich.theme import Theme
 
 from labs.catalogue.course_overrides import condition_facts, course_tests, left_out_titles
 from labs.course import Course, assignment_passages
 from labs.course.assignment_hints import FoldedHint, hints_of_stage
 from labs.course.assignment_pages import official_texts, own_page
+from labs.scoring.results import HINT_PREFIX
 from labs.support.exit_status import BadUsage
 from labs.support.paths import command
 from labs.watch.watch_plan import Stage
@@ -25,15 +26,39 @@ _PICTURE: Final = re.compile(r"!\[([^]]*)]\([^)]*\)")
 _SUMMARY: Final = re.compile(r"(?:<details\b[^>]*>\s*)?<summary>(.*?)</summary>|</details>")
 
 
+class FailureHint(NamedTuple):
+    """What a failed test looks for."""
+
+    title: str
+    """The test's title."""
+    catches: str
+
+
+class Topic(NamedTuple):
+    """What the student can ask for hints about."""
+
+    stage: Stage | None
+    failure: FailureHint | None = None
+
+
+Hint = FailureHint | FoldedHint
+
+
 class WatchHints:
-    """The hints of each stage, and how many of them the student has seen."""
+    """The hints of each topic, and which of them the student has seen."""
 
     def __init__(self, course: Course) -> None:
         self._course = course
         self._pages: dict[str, str] = {}
-        self._seen: Counter[Stage] = Counter()
+        self._seen: list[Hint] = []
+        """The oldest comes first."""
 
-    def of(self, stage: Stage) -> list[FoldedHint]:
+    def of(self, topic: Topic) -> list[Hint]:
+        """Return all hints of a topic, in the order in which the student gets them."""
+        of_stage = self._of_stage(topic.stage) if topic.stage else []
+        return [topic.failure, *of_stage] if topic.failure else [*of_stage]
+
+    def _of_stage(self, stage: Stage) -> list[FoldedHint]:
         """Return all hints of a stage, after those of an earlier stage that has no tests left but is tested here."""
         if not (self._course.settings.hints and stage.number):
             return []
@@ -46,34 +71,49 @@ class WatchHints:
         numbers = [n for n in range(1, stage.number + 1) if current_name(Stage(stage.lab, n).target) == stage.target]
         return [hint for number in numbers for hint in hints_of_stage(self._pages[stage.lab], number)]
 
-    def seen(self, stage: Stage) -> list[FoldedHint]:
-        """Return the hints of a stage that the student has asked for."""
-        return self.of(stage)[: self._seen[stage]]
+    def seen(self, topic: Topic) -> list[Hint]:
+        """Return the hints of a topic that the student has asked for. The newest comes first."""
+        hints = self.of(topic)
+        return [hint for hint in reversed(self._seen) if hint in hints]
 
-    def reveal_next(self, stage: Stage) -> None:
+    def reveal_next(self, topic: Topic) -> None:
         """Add a hint to those that are `seen`, if there is one left."""
-        self._seen[stage] += 1
+        self._seen += [hint for hint in self.of(topic) if hint not in self._seen][:1]
 
-    def note(self, stage: Stage) -> str:
-        """Return one row that says how many hints are left, and what the keys do."""
-        seen, total = len(self.seen(stage)), len(self.of(stage))
-        if seen == total:
-            return f"That was the last hint of stage {stage.number}. h shows {'it' if total == 1 else 'all'} again."
-        return f"That was hint {seen} of {total}. h shows the next one, and H only those you have seen."
+    def note(self, topic: Topic) -> str:
+        """Say how many hints are left, and what the keys do."""
+        hints = self._of_stage(topic.stage) if topic.stage else []
+        if not (topic.stage and hints):
+            return "This failure has no other hint. h shows it again."
+        if len(self.seen(topic)) == len(self.of(topic)):
+            return f"You have seen all hints of stage {topic.stage.number}. h shows them again."
+        if topic.failure and topic.failure not in self._seen:
+            return "h shows what this test looks for, and H only the hints that you have seen."
+        following = 1 + sum(hint in self._seen for hint in hints)
+        return f"h shows the stage's hint {following} of {len(hints)}, and H only the hints that you have seen."
 
-    def render(self, stage: Stage) -> str:
+    def render(self, topic: Topic) -> str:
         """Return the hints that are `seen`, with colours. The newest comes first, because a pager opens at the top."""
         console = Console(highlight=False, theme=_THEME)
         console.width = min(console.width, MAX_WIDTH)
-        title = self._course.known[stage.lab].stages[stage.number - 1].title
         with console.capture() as text:
-            console.print(f"Stage {stage.number}: {title}", style="bold", markup=False)
-            for hint in reversed(self.seen(stage)):
+            console.print(Text(self._heading(topic), "bold"))
+            for hint in self.seen(topic):
                 console.print()
-                of_stage = "" if hint.stage == stage.number else f" (stage {hint.stage})"
-                console.print(hint.title + of_stage, style="bold yellow", markup=False)
-                console.print(_TerminalMarkdown(hint.body))
+                if isinstance(hint, FailureHint):
+                    console.print(Text(hint.title, "bold yellow"))
+                    console.print(Text(f"{HINT_PREFIX} {hint.catches}"))
+                else:
+                    of_stage = "" if topic.stage and hint.stage == topic.stage.number else f" (stage {hint.stage})"
+                    console.print(Text(hint.title + of_stage, "bold yellow"))
+                    console.print(_TerminalMarkdown(hint.body))
         return text.get()
+
+    def _heading(self, topic: Topic) -> str:
+        if not (topic.stage and topic.stage.number):
+            return "Hint"
+        lab, number = topic.stage
+        return f"Stage {number}: {self._course.known[lab].stages[number - 1].title}"
 
 
 def _official_page(course: Course, name: str) -> str:

@@ -16,8 +16,6 @@ from importlib.util import cache_from_source
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from rich.text import Text
-
 from labs.catalogue.course_overrides import course_tests
 from labs.catalogue.graded_item import GradedItem
 from labs.catalogue.order import in_learning_order
@@ -31,9 +29,10 @@ from labs.support.paths import display_path
 from labs.watch import watch_children
 from labs.watch.watch_children import DiagramProcess, TestProcess, WatchedFailure
 from labs.watch.watch_files import WatchedFiles, syntax_errors
-from labs.watch.watch_hints import WatchHints
+from labs.watch.watch_hints import FailureHint, Topic, WatchHints
 from labs.watch.watch_plan import Stage, WatchRun, neighbour, plan
-from labs.watch.watch_terminal import CTRL_D, ENTER, WatchTerminal, row_of_keys
+from labs.watch.watch_scrolling import SCROLL_KEYS
+from labs.watch.watch_terminal import CTRL_D, ENTER, WatchTerminal
 
 POLL_INTERVAL: Final = 0.1
 """Seconds between two checks whether a file has changed, or the run is over."""
@@ -75,7 +74,7 @@ def watch(options: TestOptions) -> int:
 class _Key(NamedTuple):
     name: str
     label: str
-    """What the row of keys says after the name. It is empty for a key that shares its entry with another."""
+    """What the row of keys says after the name. It is empty for a key that the row does not list."""
     action: Callable[[], None]
 
 
@@ -105,6 +104,12 @@ class Watcher:
         self._diagram: DiagramProcess | None = None
         self._hints = WatchHints(options.course)
         self._note = ""
+        self._diagram_note = ""
+        """What became of the key `s`. It has its own rows, so that the end of a hidden run does not replace it."""
+        self._screen = ""
+        """The last screen of a run that has just ended, until it is shown."""
+        self._can_test = True
+        """False if no test could run, for example after a failed build. Another stage would not help then."""
         self._next_heading = ""
         """If not empty, the tests have to begin again, with this heading."""
         self._must_suspend = False
@@ -121,9 +126,11 @@ class Watcher:
             if self._must_suspend:
                 self._suspend()
                 had_keys = False
-            if self._terminal.has_keys and not had_keys and not self._is_run_shown:  # after `fg`
+            has_keys = self._terminal.has_keys
+            is_back = has_keys and not had_keys  # after `fg`
+            if (is_back or self._terminal.is_resized) and not self._is_run_shown:
                 self._show_footer()
-            had_keys = self._terminal.has_keys
+            had_keys = has_keys
             self._poll()
 
     # --- runs --------------------------------------------------------------------------------------------------------
@@ -140,8 +147,8 @@ class Watcher:
         elif is_over:
             self._continue()
         elif self._diagram and (result := self._diagram.result()) is not None:
-            self._diagram = None
-            self._show_footer(result)
+            self._diagram, self._diagram_note = None, result
+            self._show_footer()
 
     def _notice_changes(self, is_running: bool, lists_now: bool) -> None:
         """If files have changed, stop the current run, and ask for a new beginning."""
@@ -163,22 +170,27 @@ class Watcher:
 
     def _begin(self, heading: str) -> None:
         """Start the first run of a new plan, unless the code has a syntax error."""
-        self._failure = self._diagram = None
+        self._forget_failure()
         self._terminal.say(heading)
         if errors := list(syntax_errors(self._unparsed & self._watched.files)):
             self._terminal.say("\n\n".join(errors), "red")
-            self._wait("Python cannot parse the code.")
+            self._wait_for_repair("Python cannot parse the code.")
             return
         self._unparsed.clear()
         try:
             self._select_again()
         except BadUsage as error:
             self._terminal.say(str(error), "red")
-            self._wait("No test could run.")
+            self._wait_for_repair("No test could run.")
             return
         Record(self._options).save_copy(self._record_before)
         self._plan = plan(self._tests, failing_tests(self._run_options))
         self._start(next(self._plan))
+
+    def _forget_failure(self) -> None:
+        self._failure = self._diagram = None
+        self._diagram_note = ""
+        self._can_test = True
 
     @property
     def _run_options(self) -> TestOptions:
@@ -198,10 +210,11 @@ class Watcher:
     def _start(self, run: WatchRun) -> None:
         has_keys = self._terminal.has_keys
         if run.is_shown:
-            self._failure = self._diagram = None
+            self._print_screen()
+            self._forget_failure()
             self._stage = Stage.of(run.tests[0])
             if has_keys:
-                self._terminal.pin_keys(self._row_of_keys(is_run_shown=True))
+                self._terminal.pin_keys(self._labels(is_run_shown=True))
         elif has_keys:
             self._show_footer("Checking the earlier tests.")
         self._run = TestProcess(
@@ -214,12 +227,12 @@ class Watcher:
         finished, self._run = self._run, None
         failed = finished.failed_tests()
         if finished.is_shown:
-            self._failure = finished.failure()
+            self._failure, self._screen = finished.failure(), finished.screen()
             self._stage = Stage.of(self._failure.test) if self._failure else Stage.of(self._tests[-1])
         else:
             finished.record_hidden_passes()
         if failed is None:
-            self._wait("No test could run.")
+            self._wait_for_repair("No test could run.")
             return
         try:
             self._start(self._plan.send(failed))
@@ -231,6 +244,8 @@ class Watcher:
         """Stop the current run, if there is one. Return when it has cleaned up."""
         if self._run:
             self._run.stop()
+            self._screen = self._run.screen() if self._run.is_shown else ""
+            self._print_screen()
             self._run = None
 
     @property
@@ -246,36 +261,47 @@ class Watcher:
         if self._terminal.has_keys:
             self._show_footer()
         else:
+            self._print_screen()
             self._terminal.say(f"{note} Watching for changes; Ctrl-C ends it.".strip())
+
+    def _wait_for_repair(self, note: str) -> None:
+        self._can_test = False
+        self._wait(note)
+
+    def _print_screen(self) -> None:
+        """Print all of a run's last screen, because the student will not be able to scroll it."""
+        screen, self._screen = self._screen, ""
+        if screen:
+            self._terminal.print_failure(screen)
 
     def _show_footer(self, note: str = "") -> None:
         """Show the keys, below this note or the previous one."""
         self._note = note or self._note
-        if self._terminal.has_keys:
-            self._terminal.show_footer(self._note, self._row_of_keys(is_run_shown=False))
+        if not self._terminal.has_keys:
+            return
+        notes, labels = f"{self._diagram_note}\n{self._note}".strip(), self._labels(is_run_shown=False)
+        screen, self._screen = self._screen, ""
+        if screen:
+            self._terminal.show_failure(screen, notes, labels)
+        else:
+            self._terminal.show_footer(notes, labels)
 
-    def _row_of_keys(self, is_run_shown: bool) -> Text:
-        return row_of_keys({key.name: key.label for key in self._keys(is_run_shown).values() if key.label})
+    def _labels(self, is_run_shown: bool) -> dict[str, str]:
+        return {key.name: key.label for key in self._keys(is_run_shown).values() if key.label}
 
     # --- keys --------------------------------------------------------------------------------------------------------
 
     def _keys(self, is_run_shown: bool) -> dict[str, _Key]:
         """Return the keys that work now, by the characters that they send."""
-        keys = {}
-        if (failure := self._failure) and failure.folder.is_dir():  # later runs in other terminals delete old folders
-            if failure.details.is_file():
-                keys[ENTER] = _Key("Enter", "details", partial(self._show_details, failure))
-            keys["s"] = _Key("s", "diagram", partial(self._show_diagram, failure))
-            if failure.attempt.world == "sim":
-                keys["d"] = _Key("d", "debug", partial(self._debug, failure))
-        stage = Stage.of(failure.test) if failure and not failure.test.is_generated else self._chosen
-        if stage and not is_run_shown and self._hints.of(stage):  # a run would write over the pager
-            keys["h"] = _Key("h", "hint", partial(self._show_next_hint, stage))
-            if self._hints.seen(stage):
-                keys["H"] = _Key("H", "", partial(self._show_hints, stage))
+        keys = self._keys_of(self._failure) if self._failure else {}
+        topic = self._topic()
+        if self._can_test and not is_run_shown and self._hints.of(topic):  # a run would write over the pager
+            keys["h"] = _Key("h", "hint", partial(self._show_next_hint, topic))
+            if self._hints.seen(topic):
+                keys["H"] = _Key("H", "", partial(self._show_hints, topic))
         keys["r"] = _Key("r", "rerun", self._run_again)
         if self._labs:
-            keys["n"] = _Key("n/p", "stage", partial(self._move, 1))
+            keys["n"] = _Key("n/p", "stage" if self._can_test else "", partial(self._move, 1))
             keys["p"] = _Key("p", "", partial(self._move, -1))
         if self._chosen:
             keys["b"] = _Key("b", "back", partial(self._choose, None))
@@ -283,30 +309,55 @@ class Watcher:
         keys[CTRL_D] = _Key("Ctrl-D", "", self._quit)
         return keys
 
+    def _keys_of(self, failure: WatchedFailure) -> dict[str, _Key]:
+        """Return the keys that look into a failure."""
+        if failure.is_unwritten or not failure.folder.is_dir():  # later runs in other terminals delete old folders
+            return {}
+        keys = {}
+        if failure.details.is_file():
+            keys[ENTER] = _Key("Enter", "details", partial(self._show_details, failure))
+        if failure.has_run:
+            keys["s"] = _Key("s", "diagram", partial(self._show_diagram, failure))
+            if failure.can_be_debugged:
+                keys["d"] = _Key("d", "debug", partial(self._debug, failure))
+        return keys
+
+    def _topic(self) -> Topic:
+        """Return what the hints are about: the failure on the screen, or else the chosen stage."""
+        failure = self._failure
+        if not failure or not failure.has_run:
+            return Topic(self._chosen)
+        stage = self._chosen if failure.test.is_generated else Stage.of(failure.test)
+        return Topic(stage, FailureHint(failure.attempt.title, failure.hint) if failure.hint else None)
+
     def _press(self, typed: str) -> None:
         for character in typed:
-            if key := self._keys(self._is_run_shown).get(character):
+            if character in SCROLL_KEYS:
+                self._terminal.scroll(character)
+            elif key := self._keys(self._is_run_shown).get(character):
                 key.action()
                 if self._must_quit or character in (ENTER, "d", "h", "H"):
                     return  # further keys were meant for the other program
 
+    def _page(self, text: str) -> None:
+        with self._terminal.lent(watch_children.pager_restores_screen()):
+            watch_children.page(text, self._scratch)
+
     def _show_details(self, failure: WatchedFailure) -> None:
-        with self._terminal.lent():
-            watch_children.page(failure.details.read_text(encoding="utf-8"), self._scratch)
+        self._page(failure.details.read_text(encoding="utf-8"))
         self._show_footer()
 
-    def _show_next_hint(self, stage: Stage) -> None:
-        self._hints.reveal_next(stage)
-        self._show_hints(stage)
+    def _show_next_hint(self, topic: Topic) -> None:
+        self._hints.reveal_next(topic)
+        self._show_hints(topic)
 
-    def _show_hints(self, stage: Stage) -> None:
-        with self._terminal.lent():
-            watch_children.page(self._hints.render(stage), self._scratch)
-        self._show_footer(self._hints.note(stage))
+    def _show_hints(self, topic: Topic) -> None:
+        self._page(self._hints.render(topic))
+        self._show_footer(self._hints.note(topic))
 
     def _show_diagram(self, failure: WatchedFailure) -> None:
-        self._diagram = DiagramProcess(failure, self._scratch)
-        self._show_footer("Opening the diagram.")
+        self._diagram, self._diagram_note = DiagramProcess(failure, self._scratch), "Opening the diagram."
+        self._show_footer()
 
     def _debug(self, failure: WatchedFailure) -> None:
         with self._terminal.lent():

@@ -15,7 +15,7 @@ from labs.handout.new_lab import new_lab
 from labs.support.exit_status import BadUsage
 from labs.support.files import all_files
 from labs.update.release import ORIGINALS_ARCHIVE
-from labs.watch.watch_hints import WatchHints
+from labs.watch.watch_hints import Topic, WatchHints
 from labs.watch.watch_plan import Stage
 from tests.commands import lab
 from tests.update.repositories import append, commit, sh, update
@@ -90,13 +90,13 @@ def test_passages_are_applied_and_then_hints_and_their_pictures_go(capsys):
     assert text == "# Tickets without help\n\n## Stage 1: Numbers\n\n![All get this](pictures/open.svg)\n"
     assert [file.name for file in all_files(package / "pictures")] == ["open.svg"]
     assert not capsys.readouterr().err
-    assert not WatchHints(course).of(Stage("lock", 1))
+    assert not WatchHints(course).of(Topic(Stage("lock", 1)))
 
 
 def test_a_hint_that_a_course_has_emptied_goes_from_the_page_and_from_the_watch():
     course = course_with('leave_out = ["lock::test_a_customer_keeps_the_ticket"]')
     text = (starter.new(course, "lock", Path("mine")) / "README.md").read_text()
-    (hint,) = WatchHints(course).of(Stage("lock", 1))
+    (hint,) = WatchHints(course).of(Topic(Stage("lock", 1)))
     assert hint.body.startswith("A secret for this course.")
     assert text.endswith(f"{hint.body}\n\n</details>\n")
 
@@ -104,10 +104,10 @@ def test_a_hint_that_a_course_has_emptied_goes_from_the_page_and_from_the_watch(
 def test_the_watch_shows_a_whole_table_in_a_narrow_terminal(monkeypatch):
     monkeypatch.setenv("COLUMNS", "40")
     Path("lock/README.md").write_text(PAGE.replace("a secret table", "#" * 50))
-    hints, stage = WatchHints(course_with("")), Stage("lock", 1)
-    hints.reveal_next(stage)
-    hints.reveal_next(stage)
-    assert hints.render(stage).count("#") == 50
+    hints, topic = WatchHints(course_with("")), Topic(Stage("lock", 1))
+    hints.reveal_next(topic)
+    hints.reveal_next(topic)
+    assert hints.render(topic).count("#") == 50
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,7 @@ from labs.catalogue.selection import catalogue, select, titles
 from labs.course import read_course
 from labs.course.stages import LabStage, position_of
 from labs.support.exit_status import BadUsage
-from labs.watch.watch_hints import WatchHints
+from labs.watch.watch_hints import Topic, WatchHints
 from labs.watch.watch_plan import Stage
 from tests.stages.solutions import course_of
 
@@ -92,4 +92,4 @@ def test_a_stage_gets_the_points_of_both_its_names(tmp_path):
 
 @pytest.mark.parametrize(("edition", "stages"), [("", [6, 6]), ("mit2015", [5, 5, 5, 6, 6])])
 def test_a_stage_that_tests_the_code_of_another_has_its_hints_too(edition, stages):
-    assert [hint.stage for hint in WatchHints(course_of(edition)).of(Stage("lab2", 6))] == stages
+    assert [hint.stage for hint in WatchHints(course_of(edition)).of(Topic(Stage("lab2", 6)))] == stages

@@ -12,6 +12,7 @@ import subprocess
 import sys
 import termios
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from unittest.mock import MagicMock
@@ -24,12 +25,14 @@ from labs.course import inherited_course
 from labs.runner import open_failures
 from labs.runner.options import TestOptions as Options
 from labs.runner.selected_tests import select_for
-from labs.scoring.results import ATTEMPTS_FILE, Attempt, Failure
+from labs.scoring.results import ATTEMPTS_FILE, HINT_PREFIX, Attempt, Failure
 from labs.support import jsonlines, run_folders
+from labs.traces.findings import Finding, UnwrittenCode
 from labs.watch import watch_children, watch_files, watch_hints, watch_mode
 from labs.watch.watch_children import WatchedFailure
 from labs.watch.watch_plan import WatchRun
-from labs.watch.watch_terminal import KeyDecoder, WatchTerminal
+from labs.watch.watch_scrolling import DOWN, END, HOME, PAGE_DOWN, PAGE_UP, UP
+from labs.watch.watch_terminal import KeyDecoder, WatchTerminal, rows_of_keys
 from tests.commands import LIMIT, ROOT
 from tests.watch.watched_submission import core_of, write_mistake
 
@@ -46,14 +49,17 @@ def mine(tmp_path: Path) -> Path:
     ("reads", "keys"),
     [
         ([b"nq\r"], "nq\n"),
-        ([b"\x1b[An\x1b[1;5D\x1bOq\x1b[15~\x1b[[A\x1b\x1b[Bp"], "np"),
+        ([b"\x1b[Cn\x1b[1;5D\x1bOq\x1b[15~\x1b[[A\x1b\x1b[Dp"], "np"),
+        ([b"\x1b[A\x1bOA\x1b[B\x1bOB"], UP * 2 + DOWN * 2),
+        ([b"\x1b[H\x1b[1~\x1bOF\x1b[4~"], HOME * 2 + END * 2),
+        ([b"\x1b[5", b"~\x1b[6~"], PAGE_UP + PAGE_DOWN),
         ([b"\x1bqr"], "r"),
         ([b"\x1b", b"O", b"qr"], "r"),
         ([b"\x1b[1;", b"2dr"], "r"),
         ([b"\x1b", b"", b"q"], "q"),
     ],
 )
-def test_escape_sequences_are_no_keys(reads: list[bytes], keys: str) -> None:
+def test_only_the_escape_sequences_that_scroll_are_keys(reads: list[bytes], keys: str) -> None:
     assert "".join(map(KeyDecoder().feed, reads)) == keys
 
 
@@ -63,18 +69,22 @@ def test_escape_sequences_are_no_keys(reads: list[bytes], keys: str) -> None:
 class Session:
     """A watch whose runs are made up. Stage 2 fails, and a run takes two turns of the loop."""
 
-    def __init__(self, monkeypatch: pytest.MonkeyPatch, submission: Path, world: str = "sim", page: str = "") -> None:
+    def __init__(self, monkeypatch: pytest.MonkeyPatch, submission: Path, page: str = "", **failure: object) -> None:
         self.runs: list[str] = []
         monkeypatch.setattr(watch_hints, "_official_page", lambda *_: page)
-        self.terminal = MagicMock(WatchTerminal, has_keys=True)
+        self.terminal = MagicMock(WatchTerminal, has_keys=True, is_resized=False)
         monkeypatch.setattr(watch_mode, "TestProcess", self._start)
         monkeypatch.setattr(watch_mode, "failing_tests", lambda options: set())
         options = Options(("viewservice",), course=inherited_course(), submission=submission, world="sim")
         tests = in_learning_order(options.course, select_for(options))
         failing = next(test for test in tests if test.position.stage == 2)
-        self._failure = WatchedFailure(submission.parent, failing, MagicMock(world=world))
-        self._failure.details.write_text("all details")
+        self.failure = WatchedFailure(submission.parent, failing, MagicMock(title="The title"))
+        self.fail_with(**failure)
+        self.failure.details.write_text("all details")
         self._watcher = watch_mode.Watcher(options, tests, self.terminal, submission.parent)
+
+    def fail_with(self, **fields: object) -> None:
+        self.failure.attempt.failure = Failure("wrong", 1, "", "", **{"debug": "lab debug", **fields})
 
     def _start(self, options: Options, run: WatchRun, scratch: Path) -> MagicMock:
         assert options.watched
@@ -83,7 +93,8 @@ class Session:
         process = MagicMock(is_shown=run.is_shown)
         process.is_over.side_effect = [False, True]
         process.failed_tests.return_value = failed
-        process.failure.return_value = self._failure if failed else None
+        process.failure.return_value = self.failure if failed else None
+        process.screen.return_value = ""
         return process
 
     def play(self, *steps: str | Callable[[], object]) -> None:
@@ -102,16 +113,42 @@ class Session:
 
     def footer(self) -> tuple[str, str]:
         note, keys = self.terminal.show_footer.call_args.args
-        return note, keys.plain
+        return note, listed(keys)
+
+
+def listed(keys: dict[str, str]) -> str:
+    (row,) = rows_of_keys(keys, 79)
+    return row.plain
 
 
 def test_only_the_keys_that_work_are_listed(monkeypatch: pytest.MonkeyPatch, mine: Path) -> None:
-    session = Session(monkeypatch, mine, world="process")
+    session = Session(monkeypatch, mine, debug="")
     session.play("\nsdbh", "", "dbh")
-    assert session.terminal.pin_keys.call_args.args[0].plain == "r rerun  n/p stage  q quit"
+    assert listed(session.terminal.pin_keys.call_args.args[0]) == "r rerun  n/p stage  q quit"
     assert session.footer()[1] == "Enter details  s diagram  r rerun  n/p stage  q quit"
     assert session.runs == ["123"]
     session.terminal.lent.assert_not_called()
+
+
+def test_unwritten_code_has_nothing_to_look_into(monkeypatch, mine):
+    session = Session(monkeypatch, mine, finding=Finding(unwritten=UnwrittenCode("the view service", "server.py")))
+    session.play("", "")
+    assert session.footer()[1] == "r rerun  n/p stage  q quit"
+
+
+def test_after_a_syntax_error_the_keys_only_rerun_and_quit(monkeypatch, mine):
+    session = Session(monkeypatch, mine, page=HINTS)
+    session.play("", "", partial(core_of(mine).write_text, "def ("))
+    assert session.footer() == ("Python cannot parse the code. Watching for changes.", "r rerun  q quit")
+
+
+def test_the_advice_of_the_key_s_has_its_own_row_and_outlasts_other_notes(monkeypatch, mine):
+    printed = "report  runs/1/report.html\nThere is no screen here. Open the report in a browser."
+    monkeypatch.setattr(watch_mode, "DiagramProcess", lambda *_: MagicMock(result=lambda: printed))
+    monkeypatch.setattr(watch_children, "page", MagicMock())
+    session = Session(monkeypatch, mine, catches="a lost view.")
+    session.play("", "", "s", "h")
+    assert session.footer()[0] == f"{printed}\nThis failure has no other hint. h shows it again."
 
 
 def test_a_chosen_stage_holds_until_it_is_undone(monkeypatch: pytest.MonkeyPatch, mine: Path) -> None:
@@ -145,12 +182,47 @@ def test_each_h_shows_one_more_hint_of_the_current_stage(monkeypatch: pytest.Mon
 
     session.play("h", "", "H", "h", look, "H", "r", "", "", "h", "h", look, "n", "", "", "h", look)
     assert paged == [["first"], ["first"], ["second", "first"], ["second", "first"], ["third"]]
-    assert [note.partition(".")[0] for note, _ in footers] == [
-        "That was hint 1 of 2",
-        "That was the last hint of stage 2",
-        "That was the last hint of stage 3",
+    assert [note for note, _ in footers] == [
+        "h shows the stage's hint 2 of 2, and H only the hints that you have seen.",
+        "You have seen all hints of stage 2. h shows them again.",
+        "You have seen all hints of stage 3. h shows them again.",
     ]
-    assert "h hint" not in session.terminal.pin_keys.call_args.args[0].plain
+    assert "h hint" not in listed(session.terminal.pin_keys.call_args.args[0])
+
+
+@pytest.fixture
+def paged(monkeypatch):
+    """The hints that each call of the pager has shown, from the top."""
+    calls = []
+    pattern = rf"first|second|(?<={HINT_PREFIX} )\w+"
+    monkeypatch.setattr(watch_children, "page", lambda text, _: calls.append(" ".join(re.findall(pattern, text))))
+    return calls
+
+
+def test_the_hint_of_the_failure_comes_first_and_once(monkeypatch, mine, paged):
+    session = Session(monkeypatch, mine, page=HINTS, catches="apples")
+    rerun = "r", "", ""
+    new_failure = partial(session.fail_with, catches="pears")
+    session.play("", "", "h", *rerun, "h", new_failure, *rerun, "H", "h", "h", "h")
+    assert paged == ["apples", "first apples", "first", "pears first", "second pears first", "second pears first"]
+
+
+@pytest.mark.parametrize("is_generated", [False, True])
+def test_a_test_without_a_stage_has_its_own_hint(monkeypatch, mine, paged, is_generated):
+    session = Session(monkeypatch, mine, page=HINTS, catches="apples")
+    test = session.failure.test
+    if is_generated:
+        test = replace(test, grade=replace(test.grade, player=MagicMock()))
+    else:
+        (test, *_) = select_for(Options(("counter",), course=inherited_course()))
+    session.failure = session.failure._replace(test=test)
+    session.play("", "", "h", "h")
+    assert paged == ["apples", "apples"]
+
+
+def test_keys_wrap_in_a_narrow_terminal():
+    rows = rows_of_keys({"Enter": "details", "s": "diagram", "n/p": "stage", "q": "quit"}, 24)
+    assert [row.plain for row in rows] == ["Enter details  s diagram", "n/p stage  q quit"]
 
 
 def test_all_keys_fit_80_columns(monkeypatch: pytest.MonkeyPatch, mine: Path) -> None:
@@ -219,6 +291,21 @@ def test_the_failure_is_that_of_the_own_run_and_not_of_the_latest(monkeypatch, t
         )
         jsonlines.append(folder / ATTEMPTS_FILE, attempt)
     assert process.failure().folder == own
+
+
+@pytest.mark.parametrize(
+    ("status", "cause"), [("failed", "not loaded"), ("inconclusive", "not built"), ("inconclusive", "machine limit")]
+)
+def test_a_failed_build_is_no_failure_to_look_at(monkeypatch, tmp_path, status, cause):
+    monkeypatch.setattr(subprocess, "Popen", MagicMock())
+    options = Options(("counter",), course=inherited_course())
+    test, *_ = select_for(options)
+    process = watch_children.TestProcess(options, WatchRun([test], is_shown=False), tmp_path)
+    failure = Failure("the build has failed", 1, "", "", cause=cause, finding=Finding(cause=cause))
+    (tmp_path / "run").mkdir()
+    attempt = Attempt(test.id, "", "A", "counter", "counter", "sim", 1, status, failure=failure)
+    jsonlines.append(tmp_path / "run" / ATTEMPTS_FILE, attempt)
+    assert process.failure() is None
 
 
 def test_the_debugger_opens_the_own_failure_and_not_the_latest(monkeypatch, tmp_path):
