@@ -12,7 +12,6 @@ from labs.scoring.points import by_suite, cap_explanations
 from labs.scoring.results import TestResult, by_test, summarise
 from labs.screen import points_summary, stage_progress
 
-GAP: Final = "   "
 NAMED_CHANGES: Final[tuple[Change, ...]] = ("fixed", "newly failing")
 """The details list the tests with these changes by their titles."""
 
@@ -41,12 +40,12 @@ def details(run: FinishedRun) -> list[Text]:
     return [Text(line) for line in lines]
 
 
-def side_by_side(pieces: Iterable[Text], width: int) -> list[Text]:
+def side_by_side(pieces: Iterable[Text], width: int, gap: str = "   ") -> list[Text]:
     """Put short texts into as few lines as possible, without breaking any of them."""
     lines: list[Text] = []
     for piece in pieces:
-        if lines and lines[-1].cell_len + len(GAP) + piece.cell_len <= width:
-            lines[-1] = Text.assemble(lines[-1], GAP, piece)
+        if lines and lines[-1].cell_len + len(gap) + piece.cell_len <= width:
+            lines[-1] = Text.assemble(lines[-1], gap, piece)
         else:
             lines.append(piece)
     return lines

@@ -22,6 +22,7 @@ from typing import Any, Final
 from rich.console import Console
 from rich.text import Text
 
+from labs.screen.progress_rows import side_by_side
 from labs.support.exit_status import signal_handler
 from labs.watch.watch_scrolling import DOWN, END, HOME, PAGE_DOWN, PAGE_UP, UP, ScrolledText, Window
 
@@ -77,14 +78,7 @@ class KeyDecoder:
 
 def rows_of_keys(labels: dict[str, str], width: int) -> list[Text]:
     """Return rows such as `r rerun  q quit`. No key is parted from its label."""
-    rows: list[Text] = []
-    for key, label in labels.items():
-        entry = Text.assemble((key, "bold"), f" {label}")
-        if rows and len(rows[-1]) + 2 + len(entry) <= width:
-            rows[-1] = Text("  ").join([rows[-1], entry])
-        else:
-            rows.append(entry)
-    return rows
+    return side_by_side((Text.assemble((key, "bold"), f" {label}") for key, label in labels.items()), width, gap="  ")
 
 
 class WatchTerminal:
