@@ -115,12 +115,24 @@ def failed_tasks(objects: Iterable[Any]) -> "list[tuple[Any, str]]":
 
     Asyncio reports such an exception only when the task is deleted, so never if the server keeps the task. It is no
     reason to stop the server, which may still await the task. `Task.exception` would mark the exception as seen.
+
+    Tasks that the server is awaiting as a group are left out. It gets their exceptions when the last one ends.
     """
-    return [
-        (task, traceback_text(task._exception))
-        for task in objects
-        if issubclass(type(task), asyncio.Task) and task._log_traceback
-    ]
+    futures = [each for each in objects if issubclass(type(each), asyncio.Future)]
+    failed = [each for each in futures if isinstance(each, asyncio.Task) and each._log_traceback]
+    awaited = {task for future in futures for task in _group_awaited_by(future)} if failed else set()
+    return [(task, traceback_text(task._exception)) for task in failed if task not in awaited]
+
+
+def _group_awaited_by(future: Any) -> Iterator[Any]:
+    """Yield the tasks for which a future of `asyncio.gather`, or a task in `asyncio.wait`, is still waiting."""
+    if not isinstance(future, asyncio.Task):
+        if type(future).__name__ == "_GatheringFuture" and not future.done():
+            yield from future._children
+        return
+    for frame in awaiting_frames(future.get_coro()):
+        if frame.f_code is asyncio.wait.__code__:
+            yield from frame.f_locals["fs"]
 
 
 def await_chain(coroutine: Any) -> list[CodeLine]:

@@ -10,7 +10,7 @@
 * `worker_pool`, `worker`: Run many seeds in child processes. `worker_pool` is the harness's part, and `worker` the
   child's.
 * `breakpoints`, `line_coverage`: Pdb and coverage.py for simulated servers.
-* `task_errors`: Describes an exception in a task that nothing has awaited. Real processes use it, too.
+* `task_errors`: Describes an exception in a task that no code has caught. Real processes use it, too.
 * `determinism_guard`: Stops code that no seed can repeat, such as real time, threads and sockets.
 * `busy_loops`: Describes an endless loop.
 * `lock_holders`: Remembers where each lock was taken.

@@ -47,6 +47,14 @@ def test_task_exception_and_log_traceback_show_an_error_that_nobody_has_seen(loo
     assert not failed_tasks([task])
 
 
+def test_the_future_of_gather_has_its_tasks_as_children(loop):
+    failed, pending = start(loop, wait_for(None)), loop.create_future()
+    group = asyncio.gather(failed, pending, return_exceptions=True)
+    assert not failed_tasks([failed, group])
+    pending.set_result(None)
+    loop.run_until_complete(group)
+
+
 def test_task_fut_waiter_is_the_future_that_the_task_awaits(loop):
     future = loop.create_future()
     task = start(loop, wait_for(future))
