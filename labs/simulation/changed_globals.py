@@ -5,18 +5,24 @@ them would behave differently in the two worlds, and one run could affect the ne
 compares the variables before and after each run.
 """
 
+import ast
 import itertools
+import linecache
 import operator
 import sys
 from collections import deque
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from random import Random
 from types import ModuleType
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from common.snapshot import CodeLine
+
 _CONTAINERS: Final = (list, set, deque, bytearray)
+MAX_VALUE_LENGTH: Final = 40
+"""The advice repeats a variable's first value only if its code has at most this many characters."""
 
 
 class _Namespace:
@@ -110,3 +116,84 @@ def _content(value: Any) -> Any:
     if isinstance(value, Random):
         return value.getstate()
     return None
+
+
+# --- the message -----------------------------------------------------------------------------------------------------
+
+
+class _Definition(NamedTuple):
+    """The statement that creates a variable."""
+
+    name: str
+    """The variable's name within its module, such as `ViewServer.pings`."""
+    place: CodeLine
+    statement: ast.AST | None
+
+    def in_init(self) -> str:
+        """Return the assignment that gives each object its own variable."""
+        match self.statement:
+            case ast.Assign(targets=[ast.Name(name)], value=value) | ast.AnnAssign(ast.Name(name), _, value) if value:
+                source = ast.unparse(value)
+                return f"self.{name} = {source if len(source) <= MAX_VALUE_LENGTH else '…'}"
+        return f"self.{self.name.rpartition('.')[2]} = …"
+
+
+def describe(full_names: Sequence[str]) -> str:
+    """Say which variables have changed, where they are defined, and what to write instead."""
+    found = [_definition(name) for name in full_names]
+    # A variable also changes in each module that has imported it.
+    own = [each for each in found if not isinstance(each.statement, ast.ImportFrom)] or found
+    noun = "variable" if len(own) == 1 else "variables"
+    return "\n".join(
+        [
+            f"the shared {noun} {', '.join(each.name for each in own)} changed during the run",
+            *(f"  at {place.short()}" for place in dict.fromkeys(each.place for each in own)),
+            "All simulated servers share the variables of classes and modules, but each real process has its own.",
+            f"Write `{own[0].in_init()}` in `__init__` instead.",
+        ]
+    )
+
+
+def _definition(full_name: str) -> _Definition:
+    """Find a variable in its module's source. If no line there assigns it, the place is its class or its module."""
+    module = full_name.rpartition(".")[0]
+    if module not in sys.modules:
+        module = module.rpartition(".")[0]
+    name = full_name.removeprefix(f"{module}.")
+    file = getattr(sys.modules[module], "__file__", None) or module
+    try:
+        tree = ast.parse("".join(linecache.getlines(file)))
+    except SyntaxError:  # the file was edited during the run
+        tree = ast.parse("")
+    outer, _, attribute = name.partition(".")
+    statement = _first_binding(tree, outer)
+    scope = "<module>"
+    if isinstance(statement, ast.ClassDef) and attribute:
+        statement, scope = _first_binding(statement, attribute) or statement, outer
+    return _Definition(name, CodeLine(file, statement.lineno if statement else 1, scope).read(), statement)
+
+
+def _first_binding(scope: ast.AST, name: str) -> ast.stmt | None:
+    """Return the least deeply nested statement in a module or class that assigns, defines or imports this name."""
+    for node in ast.walk(scope):  # breadth first
+        if isinstance(node, ast.stmt) and name in _bound_names(node):
+            return node
+    return None
+
+
+def _bound_names(statement: ast.stmt) -> Iterator[str]:
+    """Yield the names that a statement binds. An assignment to `a.b` counts as one to `b`."""
+    targets: list[ast.expr] = []
+    match statement:
+        case ast.ClassDef(name):
+            yield name
+        case ast.ImportFrom(names=aliases):
+            yield from (alias.asname or alias.name for alias in aliases)
+        case ast.Assign():
+            targets = statement.targets
+        case ast.AnnAssign(target) | ast.AugAssign(target):
+            targets = [target]
+    for each in itertools.chain.from_iterable(map(ast.walk, targets)):
+        match each:
+            case ast.Name(name, ast.Store()) | ast.Attribute(_, name, ast.Store()):
+                yield name

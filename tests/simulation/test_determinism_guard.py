@@ -167,7 +167,7 @@ def test_a_time_limit_is_reported_with_the_line_of_the_test() -> None:
 def test_variables_that_all_servers_share_must_not_change(how: str, name: str) -> None:
     outcome = misbehave(how)
     assert outcome.status == "error"
-    assert f"changed during the run: echo_lab.mischief.{name}" in outcome.message
+    assert f"the shared variable {name} changed during the run\n  at echo_lab/mischief.py:" in outcome.message
 
 
 def test_the_guard_changes_nothing_outside_of_a_run() -> None:
