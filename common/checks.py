@@ -4,7 +4,6 @@ Without these checks, a mistake in one server would show as an error in another 
 reply that it cannot decode.
 """
 
-import linecache
 import re
 import sys
 from collections.abc import Callable, Iterator
@@ -139,6 +138,11 @@ def misfit(value: Any, type_: Any) -> str:
             part = getattr(value, field.name)
             if not fits(part, field.type):
                 return f"a wrong {type(value).__name__}: {field.name} is {misfit(part, field.type)}"
+    if is_message(value):
+        name, fields = value.__name__, "…" if value.__struct_fields__ else ""
+        if value in parts(type_):
+            return f"the class {name} itself, expected {name_of(type_)}: write {name}({fields})"
+        return f"the class {name}, expected {name_of(type_)}"
     if iscoroutine(value):
         return f"the coroutine {value.__qualname__}, expected {name_of(type_)}: is an await missing?"
     return f"{value!r:.200}, expected {name_of(type_)}"
@@ -165,13 +169,19 @@ def with_names(error: Exception, data: bytes | msgspec.Raw, type_: Any) -> str:
 
 
 def wrong_reply(handler: Callable[..., Any], reply: Any, expected: Any) -> TypeError:
-    """Return the error for a handler whose reply has the wrong type. It names the handler's line."""
+    """Return the error for a handler whose reply has the wrong type. It says where the handler is defined.
+
+    The handler has already returned, so the line of its `return` is unknown. The place has the format of a traceback,
+    in which the harness looks for the solution's lines.
+    """
     function = getattr(handler, "__func__", handler)
     name = getattr(function, "__qualname__", repr(handler))
-    text = f"{name} returned {misfit(reply, expected)}" + (": is a return missing?" if reply is None else "")
+    text = f"{name} returned {misfit(reply, expected)}"
+    if reply is None:
+        text += ": every path through it has to return a value"
     if code := getattr(function, "__code__", None):
         text += f'\n  File "{code.co_filename}", line {code.co_firstlineno}, in {code.co_name}'
-        text += f"\n    {linecache.getline(code.co_filename, code.co_firstlineno).strip()}".rstrip()
+        text += "\n    (the function begins at this line)"
     return TypeError(text)
 
 

@@ -4,10 +4,10 @@ from asyncio import Event
 
 import pytest
 
-from common.checks import why_not
+from common.checks import misfit, why_not
 from common.host import Host
 from common.protocol import Append, Put
-from common.wire import Record
+from common.wire import Record, Reply
 
 
 def test_a_union_of_official_messages_is_mended_with_classes_of_ones_own():
@@ -29,3 +29,19 @@ def test_only_a_class_of_ones_own_is_to_become_a_record(given):
 
     assert why_not(list[Entry]) == "write `class Entry(Record):`"
     assert "a Record of your own instead" in why_not(list[given])
+
+
+def test_a_class_in_place_of_an_instance_gets_the_call_to_write():
+    class Refused(Reply):
+        pass
+
+    class Found(Reply):
+        value: str
+
+    class Batch(Record):
+        first: Found | Refused
+
+    assert misfit(Refused, Found | Refused).endswith("itself, expected Found | Refused: write Refused()")
+    assert misfit(Found, Found | Refused).endswith(": write Found(…)")
+    assert misfit(Batch(Refused), Batch).endswith(": write Refused()")
+    assert misfit(Refused, Found) == "the class Refused, expected Found"

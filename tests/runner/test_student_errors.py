@@ -110,7 +110,15 @@ ERRORS: Final = [
         async def ping(self, request: Ping) -> View:  # here
             self.view = View(1, request.me, "")
         """,
-        "ViewServer.ping returned None, expected View: is a return missing?",
+        "ViewServer.ping returned None, expected View: every path through it has to return a value",
+    ),
+    Error(
+        "a class as a reply",
+        """
+        def ping(self, request: Ping) -> View:  # here
+            return View
+        """,
+        "ViewServer.ping returned the class View itself, expected View: write View(…)",
     ),
     Error(
         "a reply of another type",
@@ -401,3 +409,10 @@ def test_a_small_error_is_explained_in_the_first_lines(tmp_path: Path, world: Wo
     top = "\n".join(failure(tmp_path / "mine", world, error.code, tmp_path / "run").splitlines()[:4])
     assert error.message in top
     assert re.search(r"lab1_pbservice/server.py:\d+ in .*# here", top)
+
+
+def test_a_wrong_reply_does_not_blame_the_line_of_the_def(tmp_path: Path) -> None:
+    code = "def ping(self, request: Ping) -> View:\n    return 7\n"
+    text = failure(tmp_path / "mine", "sim", code, tmp_path / "run")
+    assert "in ping: (the function begins at this line)" in text
+    assert "def ping" not in text
