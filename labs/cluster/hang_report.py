@@ -150,7 +150,7 @@ def report(
 
 
 def summary(text: str) -> str:
-    """Return the most important lines of a report: its first paragraph."""
+    """Return the most important lines of a report: its first paragraph, which may be empty."""
     return text.partition("\n\n")[0].strip()
 
 
@@ -202,8 +202,21 @@ def _summary(
     if cluster.world != "sim":  # in the simulation, the story has all calls and faults
         lines += _long_waits(others, snapshots)
         lines += [f"  {fault}" for fault in _faults(cluster, snapshots)]
-    yield f"At {now:.1f} s:"
-    yield from lines or ["  no line of the solution was found at which work is waiting"]
+    lines = lines or _nothing_runs(cluster, running)
+    if lines:
+        yield f"At {now:.1f} s:"
+        yield from lines
+
+
+def _nothing_runs(cluster: Cluster, running: Mapping[str, Snapshot]) -> list[str]:
+    """Return the line for a solution that has no work left.
+
+    It is left out if a server has not shown its tasks, and in a test of memory, which waits for no task.
+    """
+    has_seen_tasks = cluster.language == "python" or all(snapshot.tasks for snapshot in running.values())
+    if not has_seen_tasks or cluster._measures_memory:
+        return []
+    return [f"  None of your {_noun(cluster)}s is still running. Idle loops do not count."]
 
 
 def _unresponsive(cluster: Cluster, snapshots: Mapping[str, Snapshot], until: float) -> Iterator[str]:

@@ -456,7 +456,7 @@ class ProcessCluster(Cluster):
         if race := self._logs.data_race(name, server.role, self._trusted_source()):
             return race
         how = "" if server.process is None else server.process.how
-        text = f"{name} ({server.role}) exited unexpectedly: {how}. A server runs until it is killed."
+        text = f"{name} ({server.role}) exited unexpectedly: {how}"
         if server.process is not None and server.process.code == -signal.SIGVTALRM:
             text += f"\n{BLOCKED}"
         return f"{text}\n{self._logs.last_error(name, server.role)}"

@@ -255,10 +255,7 @@ class SimCluster(Cluster):
         if self._crash_message is None:
             role, _, _ = self._started[process.name]
             self._crashed_server = process.name
-            self._crash_message = (
-                f"{process.name} ({role}) exited unexpectedly. A server runs until it is killed.\n"
-                f"{with_error_summary(traceback)}"
-            )
+            self._crash_message = f"{process.name} ({role}) exited unexpectedly\n{with_error_summary(traceback)}"
         for future in self._waiting:
             if not future.done():
                 future.set_exception(self._stopped())

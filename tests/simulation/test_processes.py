@@ -239,7 +239,7 @@ def test_an_exception_in_a_handler_stops_the_server_and_the_test() -> None:
 
     outcome = play(scenario)
     assert outcome.status == "failed"
-    assert "s-1 (echo) exited unexpectedly. A server runs until it is killed.\nKeyError" in outcome.message
+    assert "s-1 (echo) exited unexpectedly\nKeyError" in outcome.message
     assert "roles.py" in outcome.message
     assert "KeyError: 'no such misdeed'" in outcome.message
     assert "asyncio" not in outcome.message  # only the lines of the server are shown
@@ -265,7 +265,7 @@ def test_an_exception_in_a_server_ends_a_wait_of_the_test_at_once() -> None:
 
     outcome = play(scenario)
     assert outcome.status == "failed"
-    assert "s-1 (broken) exited unexpectedly. A server runs until it is killed.\nZeroDivisionError" in outcome.message
+    assert "s-1 (broken) exited unexpectedly\nZeroDivisionError" in outcome.message
     assert "ZeroDivisionError: one of its own" in outcome.message
     assert outcome.sim.virtual_seconds < 1
 

@@ -9,6 +9,7 @@ from syrupy.assertion import SnapshotAssertion
 
 from labs.cluster.hang_report import summary
 from labs.simulation.sim_cluster import SimCluster
+from labs.testing import live_memory
 from tests.simulating import run
 
 
@@ -56,6 +57,25 @@ def test_a_timeout_says_what_each_server_did_last(snapshot: SnapshotAssertion) -
     assert "last answered Echo from a" in report
     assert summary(report) == snapshot(name="summary")
     assert report == snapshot(name="report")
+
+
+def test_a_test_of_memory_does_not_say_that_no_task_runs() -> None:
+    async def scenario(cluster: SimCluster) -> None:
+        await cluster.start("echo", "a")
+        await live_memory(cluster, ["a"])
+        await cluster.until(lambda: False, 1.0, "less memory")
+
+    report = play(scenario).stuck
+    assert summary(report) == ""
+    assert "a: running" in report
+
+
+def test_a_test_of_memory_still_shows_servers_that_wait() -> None:
+    async def scenario(cluster: SimCluster) -> None:
+        await live_memory(cluster, [])
+        await deadlock(cluster)
+
+    assert "a cycle" in summary(play(scenario).stuck)
 
 
 @pytest.mark.parametrize(("true_from", "status"), [(29.99, "passed"), (30.1, "failed")])
