@@ -106,7 +106,7 @@ class Build:
         explanations = [diagnosis.excerpt(output), diagnosis.explain_excluded_files(self.copy, output)]
         details = "\n".join(text for text in explanations if text)
         if machine_error := diagnosis.environment_error(status, output):
-            message = f"the build failed, perhaps because of this machine: {machine_error}"
+            message = f"the build could not finish: {machine_error}"
             if details != machine_error:
                 message += f"\n{details}"
             raise NotBuilt(message)

@@ -107,8 +107,8 @@ def describe_servers(snapshots: Mapping[str, Snapshot], involved: Collection[str
     yield from (*first_lines, *handler_lines, *last_lines)
     if len(handlers) > MAX_HANDLERS_SHOWN or len(others) > MAX_OTHER_TASKS_SHOWN:
         yield f"  … stuck.txt has the other {noun}s"
-    if any(map(_only_waits_for_locks, snapshots.values())):
-        yield "  Does some code return without releasing a lock, take it twice, or take two in another order?"
+    if locked_up := [name for name, snapshot in snapshots.items() if _only_waits_for_locks(snapshot)]:
+        yield f"  Every {noun} of {', '.join(locked_up)} that is not idle waits for a lock."
 
 
 def _tasks(snapshot: Snapshot) -> list[Task]:

@@ -19,7 +19,7 @@ ERROR_HINTS: Final = {
     r"a coroutine was expected, got <(bound method|function)": "Call the function, as in host.spawn(self.work()).",
     r"'coroutine' object (has no attribute|is not)": "Put `await` before the call that returned this value.",
     r"expected a method that this server has": "Add a handler for this request to the receiver's host.serve({…}).",
-    r"unsupported operand .*'method'|not supported between .*'method'": "Is a () missing, as in host.now()?",
+    r"unsupported operand .*'method'|not supported between .*'method'": "Call the method with (), as in host.now().",
     r"no attribute 'items'\n.*\.serve\(": "Pass a dict, as in host.serve({Ping: self.ping}).",
     r"is None, expected str$": 'Use "" instead of None.',
     r"\n.*(<{7} |={7}$|>{7} )": "Git has left a conflict here. If a pull of the handout caused it, run ./lab update.",
@@ -52,7 +52,7 @@ def with_task_bug(message: str, servers: Iterable[str], log_of: Callable[[str], 
     for name in servers:
         if bug := _TASK_BUG.search(log_of(name)):
             error, _, place = bug[1].partition(SEPARATOR)
-            advice = "Check this first: gather(return_exceptions=True) or `except` can hide a bug."
+            advice = "The server kept running: gather(return_exceptions=True) and `except` hide such an exception."
             first_line, newline, rest = message.partition("\n")
             return f"{first_line}\nA task of {name} raised {_summary(error, place, advice)}{newline}{rest}"
     return message

@@ -15,7 +15,7 @@ from labs.debugger.inspection import snapshot_run
 from labs.debugger.worker_protocol import RecordedRun, RequestFailed, RunRequest
 from labs.simulation.errors import SimulationError
 from labs.simulation.event_loop import SimHandle, SimLoop
-from labs.simulation.one_run import RunContext, nondeterminism_hint, run
+from labs.simulation.one_run import RunContext, run
 from labs.simulation.sim_cluster import SimCluster
 from labs.simulation.worker import NotImported, load, send_answer, serve
 from labs.traces.events import Event, Header
@@ -154,7 +154,7 @@ class DebugWorker:
         if self._waiting is None and outcome.finding.error != RunAbandoned.__name__:
             send_answer(
                 self._answers,
-                RequestFailed(f"{NOT_REPEATABLE_MESSAGE} {nondeterminism_hint(order.job)}\n{outcome.message}".rstrip()),
+                RequestFailed(f"{NOT_REPEATABLE_MESSAGE}\n{outcome.message}".rstrip()),
             )
 
     def _run(self, order: RunRequest, context: DebugContext) -> Outcome:

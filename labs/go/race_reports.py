@@ -46,27 +46,27 @@ class _KitWork(NamedTuple):
     advice: str
 
 
-_SHARED_REPLY: Final = "Do two calls share a reply variable, or is it used before its call has ended?"
+_SHARED_REPLY: Final = "Each call needs its own reply variable, which no other code uses until the call has ended."
 _KIT_WORK: Final = (
     _KitWork(
         ("node.flattenReply(",),
         "encodes a reply, after the handler has returned and unlocked",
-        "Does a reply share a map, slice or pointer with your state? Reply with a copy.",
+        "A reply must not share a map, slice or pointer with your state. Reply with a copy.",
     ),
     _KitWork(
         ("kit/main/", "node.dispatch("),
         "reads a result of your code for the test",
-        "Does a result share a map, slice or pointer with your state? Return a copy.",
+        "A result must not share a map, slice or pointer with your state. Return a copy.",
     ),
     _KitWork(
         ("wire.Rules.Flatten",),
         "encodes the arguments of a call",
-        "Do the arguments share a map, slice or pointer with your state? Send a copy.",
+        "Arguments must not share a map, slice or pointer with your state. Send a copy.",
     ),
     _KitWork(
         ("wire.Rules.Fill", "node.handlerOf"),
         "decodes the arguments of a request",
-        "Does the handler pass its arguments to another goroutine without a lock?",
+        "A handler may pass its arguments to another goroutine only under a mutex, or over a channel.",
     ),
     _KitWork(("wire.Rules.Fill",), "stores the reply of a call", _SHARED_REPLY),
     _KitWork(("kit.CallWithin(",), "clears the reply of a call", _SHARED_REPLY),

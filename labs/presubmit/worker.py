@@ -131,7 +131,7 @@ def _beginning_of(item: GradedItem, seconds: float, result: RehearsedTest) -> Gr
             return test.result()
         if any(each.return_ is None and cluster.now() - each.call > HANG_TIMEOUT for each in cluster.history):
             result.status = "hung"
-            result.message = "a clerk gets no answer. Does your code catch an error, and try again forever?"
+            result.message = f"a clerk got no answer for {HANG_TIMEOUT:g} s"
         raise _OutOfTime
 
     return beginning

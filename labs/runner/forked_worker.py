@@ -78,9 +78,7 @@ class Worker:
             status = self.wait()
             was_killed = status < 0 and -status not in process_control.CRASH_SIGNALS
             how = process_control.describe_exit(status)
-            advice = (
-                " Another program has killed it, perhaps for lack of memory. Run the test again." if was_killed else ""
-            )
+            advice = " Another program has killed it. Run the test again." if was_killed else ""
             return Ended(f"the process that ran this test ended with {how}.{advice}", has_crashed=not was_killed)
         return message
 

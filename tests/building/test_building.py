@@ -165,7 +165,7 @@ def test_an_error_among_pages_of_warnings_is_shown_with_the_students_path(build)
 )
 @pytest.mark.needs("make", "cc")
 def test_what_the_machine_lacks_is_no_verdict(script, files):
-    with pytest.raises(NotBuilt, match=r"because of this machine: .*absent"):
+    with pytest.raises(NotBuilt, match=r"the build could not finish: .*absent"):
         build_submission(submission(script, files))
 
 

@@ -276,7 +276,7 @@ COMMON_ERRORS: Final = [
         def ping(self, request: Ping) -> View:
             self.age = self.host.now - 1.0  # here
         """,
-        "Is a () missing",
+        "Call the method with ()",
     ),
     Error(
         "a typo that gather hides",

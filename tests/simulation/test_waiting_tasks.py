@@ -35,7 +35,7 @@ def test_a_proposer_is_shown_but_no_listener_and_no_ticker() -> None:
 def test_a_ticker_that_waits_for_a_mutex_is_shown() -> None:
     text = shown(*goroutine_stacks.goroutines(goroutine("semacquire", "sync.(*Mutex).Lock", "Make.func2", "Make")))
     assert "a goroutine waits for a mutex" in text
-    assert "without releasing a lock" in text
+    assert "Every goroutine of px-0 that is not idle waits for a lock." in text
 
 
 def test_a_loop_that_a_working_handler_shuts_out_comes_first() -> None:
@@ -50,7 +50,7 @@ def test_handlers_that_queue_for_a_mutex_leave_room_for_its_holder() -> None:
         *(handler(line, goroutine_stacks.LOCKING) for line in range(9)), handler(77, goroutine_stacks.SLEEPING)
     )
     assert "it sleeps\n    at server.go:77" in text
-    assert "without releasing a lock" not in text
+    assert "Every goroutine" not in text
 
 
 def test_a_count_says_if_it_is_incomplete() -> None:

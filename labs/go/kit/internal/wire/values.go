@@ -29,7 +29,7 @@ type Rules struct {
 var Flatten, Fill = Rules{}.Flatten, Rules{}.Fill
 
 // ErrTooDeep is the error for a value with more levels than a frame may have.
-var ErrTooDeep = errors.New("cannot send a value that is nested so deeply. Does it point to itself?")
+var ErrTooDeep = errors.New("cannot send a value that is nested so deeply, or that points to itself")
 
 var (
 	typeByName sync.Map // string → the reflect.Type that was registered
