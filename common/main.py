@@ -74,7 +74,7 @@ def prepare(package: str) -> dict[str, Role]:
     except ModuleNotFoundError as error:
         if error.name not in (package, f"{package}.roles"):
             raise
-        raise BadUsage(f"{package!r} is not a lab: it has no module roles ({error})") from None
+        raise BadUsage(f"{package!r} is not a lab: it has no roles.py ({error})") from None
     roles = getattr(module, "ROLES", None)
     if not isinstance(roles, dict):
         raise BadUsage(f"{package}.roles needs a dictionary ROLES, but it is {roles!r}")
@@ -85,11 +85,11 @@ def find_role(package: str, role: str, arguments: dict[str, Any]) -> Role:
     """Return the role's coroutine function. Raises `BadUsage` if there is no such role or it takes other arguments."""
     roles = prepare(package)
     if role not in roles:
-        raise BadUsage(f"{package} has no role {role!r}. Choose one of {', '.join(sorted(roles))}.")
+        raise BadUsage(f"{package}.roles has no {role!r} in ROLES, only {', '.join(sorted(roles))}")
     try:
         inspect.signature(roles[role]).bind(None, **arguments)
     except TypeError as error:
-        raise BadUsage(f"role {role} of {package}: {error}") from None
+        raise BadUsage(f"ROLES[{role!r}] in {package}.roles: {error}") from None
     return roles[role]
 
 

@@ -118,8 +118,8 @@ def failed_tasks(objects: Iterable[Any]) -> "list[tuple[Any, str]]":
 
     Tasks that the server is awaiting as a group are left out. It gets their exceptions when the last one ends.
     """
-    futures = [each for each in objects if issubclass(type(each), asyncio.Future)]
-    failed = [each for each in futures if isinstance(each, asyncio.Task) and each._log_traceback]
+    futures: list[Any] = [each for each in objects if issubclass(type(each), asyncio.Future)]
+    failed: list[Any] = [each for each in futures if isinstance(each, asyncio.Task) and each._log_traceback]
     awaited = {task for future in futures for task in _group_awaited_by(future)} if failed else set()
     return [(task, traceback_text(task._exception)) for task in failed if task not in awaited]
 

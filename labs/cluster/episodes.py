@@ -68,7 +68,7 @@ class Episode(NamedTuple):
         """Return the episode with this name. Raises `ValueError`."""
         parts = _NAME.fullmatch(name)
         if parts is None or parts["trap"] not in TRAP_DESCRIPTIONS:
-            raise ValueError(f"{name!r} is not the name of an episode. Copy one from the replay command of a failure.")
+            raise ValueError(f"{name!r} does not name a fault. Copy the name from the command that repeats a failure.")
         caller, callee, method, direction, number, trap, meanwhile = parts.groups()
         return cls(Step(caller, callee, method, direction == "reply", int(number)), trap, meanwhile)
 

@@ -7,6 +7,7 @@ from typing import Any, Final
 from labs.cluster import Cluster
 from labs.cluster.faults import Faults
 from labs.support.moved_names import add_old_names
+from labs.support.text import pluralize
 from labs.traces.events import EventData
 
 DEATH_DETECTION_TIMEOUT: Final = 2.0
@@ -29,6 +30,11 @@ MAX_DELAY: Final = 0.03
 
 Fault = list[Any]
 """One fault as a JSON value: its kind, then the servers and other details. An empty list means no fault."""
+
+
+def fault_name(kind: str) -> str:
+    """Return a kind of fault as the user reads it. Saved runs have the kind itself, so that cannot change."""
+    return "unreliable links" if kind == "weather" else kind
 
 
 class Storm:
@@ -73,8 +79,10 @@ class Storm:
 
         Killed servers stay dead, unless the storm has `restarts`.
         """
-        mix = ", ".join(f"{draw.__name__.strip('_')} {weight:.2f}" for draw, weight in self._weights.items())
-        self.cluster.record("note", "", text=f"storm: {mix}, {self.deaths} deaths", subkind="storm")
+        weights = {fault_name(draw.__name__.strip("_")): weight for draw, weight in self._weights.items()}
+        mix = ", ".join(f"{name} {weight:.2f}" for name, weight in weights.items())
+        text = f"random faults begin, with {pluralize(self.deaths, 'kill')} and these weights: {mix}"
+        self.cluster.record("note", "", text=text, subkind="storm")
         end = self.cluster.now() + seconds
         self._death_times = sorted(end - self.random.uniform(0.0, seconds) for _ in range(self.deaths))
         while self.cluster.now() < end:
@@ -96,7 +104,7 @@ class Storm:
     async def _strike(self, kind: str, *details: Any) -> None:
         """Carry out a fault, if it is possible. It can be impossible if `lab shrink` has left out earlier faults."""
         cluster = self.cluster
-        text = " ".join(["storm:", kind, *map(str, details)])
+        text = " ".join(["random fault:", fault_name(kind), *map(str, details)])
         cluster.record("note", "", text=text, subkind="storm", data=EventData(fault=kind))
         if kind == "partition":
             cluster.partition(*details)

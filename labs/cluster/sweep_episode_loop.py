@@ -16,8 +16,7 @@ from labs.cluster.outcome import Outcome, summed_up
 MAX_REPLACEMENTS: Final = 8
 """A sweep replaces at most this many episodes that were not triggered. After that, it runs fewer."""
 FEW_EPISODES_WARNING: Final = (
-    "a sweep ran few episodes or none, because it could not stop enough of the solution's messages. This costs no"
-    " points"
+    "few faults or none were tried, because too few of the solution's messages could be stopped. This costs no points"
 )
 
 

@@ -74,7 +74,7 @@ def debug(
         episode = episode or _failing_episode(debugged.item, job)
         debugged = replace(debugged, item=debugged.item.for_episode(episode))
     elif episode not in (None, debugged.item.episode):
-        raise BadUsage(f"{schedule} is a run of another episode. Leave --episode out")
+        raise BadUsage(f"{schedule} is not the run that --episode names. Leave --episode out")
     console = Console(highlight=False, markup=False, soft_wrap=not sys.stdout.isatty())
     choices = None if debugged.schedule is None else debugged.schedule.choices
     with DebugWorkerClient(replace_fields(job, episode=debugged.item.episode, schedule=choices)) as backend:

@@ -20,6 +20,7 @@ from labs.catalogue.graded_item import GradedItem
 from labs.catalogue.selection import select_one
 from labs.cluster.choices import DELAY_PREFIX, DISK_PREFIX, FATE_PREFIX, INFINITE_DELAY, LOCK_PREFIX, Choice
 from labs.cluster.outcome import Outcome
+from labs.cluster.storm import fault_name
 from labs.course import Course
 from labs.course.submission import check_runnable
 from labs.runner.built_programs import simulated_program
@@ -214,7 +215,9 @@ def describe(choice: Choice) -> str:
 
 
 def subject_of(choice: Choice) -> str:
-    """Return what a choice is about, such as a link or `storm`."""
+    """Return what a choice is about, such as a link or a clerk."""
+    if choice.of == "storm":
+        return "random fault"
     if choice.of.startswith(LOCK_PREFIX):  # "lock of SERVER in PLACE"
         return choice.of.removeprefix(LOCK_PREFIX).partition(" ")[0]
     return re.sub(f"^({DELAY_PREFIX}|{FATE_PREFIX})", "", choice.of)
@@ -231,6 +234,9 @@ def outcome_of(choice: Choice) -> str:
         return f"comes {lateness} to the Lock at {choice.place}"
     if choice.of.startswith((DELAY_PREFIX, DISK_PREFIX)) and isinstance(choice.value, float):
         return "never arrives" if choice.value >= INFINITE_DELAY else f"takes {1000 * choice.value:.1f} ms"
+    if choice.of == "storm":
+        kind, *details = choice.value
+        return " ".join([fault_name(kind), *map(_words, details)])
     if isinstance(choice.value, list):
         return " ".join(_words(part) for part in choice.value)
     return str(choice.value)

@@ -45,6 +45,7 @@ GUARDS: Final = {
     "common labs lab?_* examples tests/graded": "project/test_imports.py project/test_package.py",
     "common labs lab?_* examples tests": "docs/test_links.py",
     "labs tests/graded/*/manifest.toml examples/*/manifest.toml": "project/test_general_modules.py",
+    "common labs": "project/test_help.py",
     "labs tests": "project/test_quick_check.py",
     "tests": "project/test_ci.py",
     "CHANGELOG.md": "project/test_package.py",

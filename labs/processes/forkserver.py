@@ -321,10 +321,7 @@ def load(package: str, builds_on: Collection[str], seconds: float) -> str | None
     faulthandler.cancel_dump_traceback_later()
     if failure is None and threading.active_count() > 1:
         names = ", ".join(thread.name for thread in threading.enumerate() if thread is not threading.main_thread())
-        return (
-            f"importing {package} starts a thread ({names}). Servers are forked later and would not have it: start it "
-            f"in the role instead"
-        )
+        return f"importing {package} starts a thread ({names}). A server has no threads: use host.spawn(coroutine)"
     return failure
 
 

@@ -16,8 +16,8 @@ from labs.runner.retries import reliability
 from labs.scoring.results import STATUSES_WORST_FIRST, Attempt, RepeatStatus
 
 NOT_TRIGGERED_NOTE: Final = (
-    "this episode was not triggered: the solution did not send its message, the sweep's own action had to wait for that"
-    " message, or the sweep has no such episode. If you have changed your messages, leave --episode out."
+    "the fault that --episode names did not happen: the solution did not send that message, the test could not continue"
+    " without it, or this test has no such fault. If you have changed your messages, leave --episode out."
 )
 _NOT_COVERED_MESSAGE: Final = (
     "No seed failed, but the test did not test everything it should. In none of {} seeds did this happen:\n{}"

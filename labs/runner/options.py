@@ -145,7 +145,7 @@ class TestOptions:
         "--episode",
         type=_EpisodeName(),
         metavar="NAME",
-        help="Run only this episode of a sweep, or this generated program.",
+        help="Run a test with only this fault, or this generated program. Copy NAME from a failure's command.",
     )
     repeat: int | None = _option(
         "--repeat", type=POSITIVE_INT, metavar="N", help="Run each test N times in real processes.  [default: 1]"

@@ -37,7 +37,7 @@ def select_for(options: TestOptions, search: bool = False) -> list[GradedItem]:
     if options.episode:
         items = [item for item in items if item.has_episodes and item.is_generated == names_program]
         if not items:
-            kind = "a generated scenario" if names_program else "a sweep"
+            kind = "a generated scenario" if names_program else "a test that stops each kind of message in turn"
             raise BadUsage(f"--episode needs {kind}, but none of these tests is one")
         for item in items:
             item.for_episode(options.episode)  # this checks the steps of a program

@@ -158,11 +158,11 @@ class SimCluster(Cluster):
     def _check_role(self, role: str, name: str, arguments: dict[str, Any]) -> None:
         """Raise `ServerStopped` if the solution cannot start this server."""
         if role not in self._roles:
-            raise ServerStopped(f"{name}: {self.package} has no role {role!r}. Choose one of {', '.join(self._roles)}.")
+            raise ServerStopped(f"{name}: {self.package}.roles has no {role!r} in ROLES, only {', '.join(self._roles)}")
         try:
             _signature(self._roles[role]).bind(None, **arguments)
         except TypeError as error:
-            raise ServerStopped(f"{name}: role {role} of {self.package}: {error}") from None
+            raise ServerStopped(f"{name}: ROLES[{role!r}] in {self.package}.roles: {error}") from None
 
     async def _restart(self, name: str) -> None:
         self.check()
@@ -185,9 +185,7 @@ class SimCluster(Cluster):
         self.check()
         if process.handlers is None and process.alive:
             process.end()
-            raise ServerStopped(
-                f"{name} ({role}) returned without serving anything: its role has to call host.serve(...)"
-            )
+            raise ServerStopped(f"{name} ({role}) returned without serving anything: it has to call host.serve(...)")
         if process.handlers is None:
             raise ServerStopped(f"{name} was killed while it started")
 

@@ -23,7 +23,7 @@ def test_a_name_is_enough_to_run_an_episode_whatever_a_request_is_called(episode
 
 @pytest.mark.parametrize("name", ["", "3", "a:b:Ping:reply:1:eaten:it_rains", "a:b:Ping:reply:0:held:it_rains"])
 def test_other_names_are_refused(name):
-    with pytest.raises(ValueError, match="is not the name of an episode"):
+    with pytest.raises(ValueError, match="does not name a fault"):
         Episode.named(name)
 
 

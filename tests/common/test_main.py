@@ -16,11 +16,11 @@ pytestmark = pytest.mark.slow
     [
         ([], "usage: python -m common.main PACKAGE ROLE NAME NET [key=json …]"),
         (["lab1_pbservice", "viewserver", "vs"], "usage: python -m common.main"),
-        (["no_such_lab", "viewserver", "vs", "NET"], "'no_such_lab' is not a lab: it has no module roles"),
-        (["common", "viewserver", "vs", "NET"], "'common' is not a lab: it has no module roles"),
+        (["no_such_lab", "viewserver", "vs", "NET"], "'no_such_lab' is not a lab: it has no roles.py"),
+        (["common", "viewserver", "vs", "NET"], "'common' is not a lab: it has no roles.py"),
         (
             ["lab1_pbservice", "king", "vs", "NET"],
-            "lab1_pbservice has no role 'king'. Choose one of clerk, load, pbserver, viewserver.",
+            "lab1_pbservice.roles has no 'king' in ROLES, only clerk, load, pbserver, viewserver",
         ),
         (["lab1_pbservice", "viewserver", "../vs", "NET"], "invalid name '../vs': use up to 100 letters"),
         (["lab1_pbservice", "pbserver", "pb-1", "NET"], "missing a required argument: 'viewserver'"),

@@ -140,7 +140,8 @@ def test_choices_that_have_run_cost_no_second_run() -> None:
 @pytest.mark.parametrize(
     ("choice", "said"),
     [
-        (some("storm", 1, ["pause", "kv-1", 0.313], []), "   0.1000 s  storm: pause kv-1 0.31"),
+        (some("storm", 1, ["pause", "kv-1", 0.313], []), "   0.1000 s  random fault: pause kv-1 0.31"),
+        (some("storm", 1, ["weather", {"delay": 0.5}], []), "   0.1000 s  random fault: unreliable links delay 0.50"),
         (some("delay of a > b", 2, 0.0153, 0.0002), "   0.2000 s  a > b: message 2 takes 15.3 ms"),
         (some("delay of a > b", 2, INFINITE_DELAY + 0.01, 0.0002), "   0.2000 s  a > b: message 2 never arrives"),
         (

@@ -220,7 +220,7 @@ async def test_a_server_that_fails_to_start_is_shown_with_its_traceback(cluster:
 
 @pytest.mark.slow
 async def test_an_unknown_role_is_reported(cluster: ProcessCluster) -> None:
-    with pytest.raises(ServerStopped, match="toy_lab has no role 'no-such-role'"):
+    with pytest.raises(ServerStopped, match="has no 'no-such-role' in ROLES"):
         await cluster.start("no-such-role", "b")
 
 

@@ -231,4 +231,4 @@ def test_any_label_of_a_role_fits_the_sentences_about_the_server_that_answered(o
     header, found = old_primary()
     found = [event for event in found if not (event.method == "Ping" and event.id == 2)]  # the acknowledgement
     text = opened(header, found, old_primary_story()).inner_text(".explains")
-    assert re.search(r"\. Its role at that time: told to be primary of view \d\.", text), text
+    assert re.search(r"\. Its state at that time: told to be primary of view \d\.", text), text

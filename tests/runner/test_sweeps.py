@@ -74,7 +74,7 @@ def test_the_failure_of_an_episode_has_the_hint_of_its_meanwhile(counter_sweep, 
 def test_an_episode_that_is_not_triggered_has_no_verdict(counter_sweep, world):
     episode = "ck-1:counter:Renamed:reply:1:held:the_clerk_goes_on"
     said = lab("test", counter_sweep, "--world", world, "--episode", episode, status=3).stdout
-    assert "was not triggered" in said
+    assert "did not happen" in said
     assert "0 faults tried" not in said
 
 
@@ -99,7 +99,7 @@ def test_a_sweep_whose_episodes_are_not_triggered_says_so_and_keeps_its_points(c
     changed(counter_sweep, 'SUITE = "counter"', 'SUITE = "counter"\nlabs.cluster.sweep.STEP_TIMEOUT = 0.05')
     said = lab("test", counter_sweep, "--world", world, "--seed", 1, status=0).stdout
     assert "0 faults tried, 5 more not injected)" in said
-    assert "* in 1 test, a sweep ran few episodes or none" in said
+    assert "* in 1 test, few faults or none were tried" in said
     assert re.search(r"1/1 +points", said)
 
 
@@ -107,7 +107,7 @@ def test_a_sweep_whose_episodes_are_not_triggered_says_so_and_keeps_its_points(c
 def test_a_trap_cannot_block_the_action(counter_sweep, world):
     changed(counter_sweep, 'stage.sweep(stage.increment("ck-1")', 'stage.sweep(stage.increment("ck-1", within=100)')
     episode = "ck-1:counter:Add:reply:1:held:the_clerk_goes_on"
-    assert "was not triggered" in lab("test", counter_sweep, "--world", world, "--episode", episode, status=3).stdout
+    assert "did not happen" in lab("test", counter_sweep, "--world", world, "--episode", episode, status=3).stdout
 
 
 @pytest.mark.parametrize("world", ["sim", "process"])
@@ -139,9 +139,9 @@ def test_an_episode_does_not_hide_an_error_in_the_code(counter_sweep, tmp_path):
 
 
 def test_an_episode_needs_its_whole_name_and_a_sweep():
-    assert "is not the name of an episode" in refused("test", *GET, "--episode", "7")
+    assert "does not name a fault" in refused("test", *GET, "--episode", "7")
     episode = "--episode", "pb-1:pb-2:Forward:reply:1:held:the_clerks_go_on"
-    assert "needs a sweep" in refused("test", "viewservice", *episode)
+    assert "needs a test that stops each kind of message in turn" in refused("test", "viewservice", *episode)
     assert "does not take --episode" in refused("debug", "viewservice::test_first_primary", *episode)
 
 

@@ -23,11 +23,11 @@ async def test_start_returns_when_the_server_can_be_reached(cluster: SimCluster)
 
 
 async def test_an_invalid_start_is_refused(cluster: SimCluster) -> None:
-    with pytest.raises(ServerStopped, match=r"a: echo_lab has no role 'queen'\. Choose one of echo, "):
+    with pytest.raises(ServerStopped, match=r"a: echo_lab\.roles has no 'queen' in ROLES, only echo, "):
         await cluster.start("queen", "a")
     with pytest.raises(ValueError, match="invalid name"):
         await cluster.start("echo", "../a")
-    with pytest.raises(ServerStopped, match="role echo of echo_lab: got an unexpected keyword argument 'colour'"):
+    with pytest.raises(ServerStopped, match=r"ROLES\['echo'\] in echo_lab.*: got an unexpected .* 'colour'"):
         await cluster.start("echo", "c", colour="red")
     await cluster.start("echo", "b")
     with pytest.raises(ValueError, match="already a server named"):

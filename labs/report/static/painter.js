@@ -838,7 +838,7 @@ export function culpritText(trace, {event, call, lane, states}) {
   if (broken.length) sentences.push(`It ${broken.map((band) => band.text).join(", and ")}.`);
   // A lab's table words its labels freely, so a label cannot continue a sentence.
   const labelled = states.find((band) => band.role);
-  if (labelled) sentences.push(`Its role at that time: ${labelled.text}.`);
+  if (labelled) sentences.push(`Its state at that time: ${labelled.text}.`);
   return sentences.join(" ");
 }
 

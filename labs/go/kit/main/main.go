@@ -33,7 +33,7 @@ func main() {
 	log.SetFlags(log.Ltime | log.Lmicroseconds | log.Lmsgprefix)
 	log.SetPrefix(name + " ")
 	if roles[role] == nil {
-		log.Fatalf("cannot start: this Go submission has no role %q. %s", role, lacking)
+		log.Fatalf("cannot start: this Go submission has no code for %q. %s", role, lacking)
 	}
 	if err := node.Open(name, network); err != nil {
 		log.Fatal(err)
