@@ -68,7 +68,8 @@ def test_an_access_in_the_kit_is_explained(frames, started, said):
     own, kit, advice = accesses(report(stack(*frames), started))
     assert own == "write at kv/server.go:2 in apply"
     assert said in kit
-    assert "?" in advice
+    assert advice.endswith(".")
+    assert "?" not in advice
 
 
 def test_an_access_without_a_stack_names_the_start_of_its_goroutine():

@@ -41,7 +41,8 @@ def test_the_options_for_a_course_are_shown_once_and_work_after_a_command():
 PRIVATE_WORD = re.compile(r"(?<![\w./-])([Ss]weep|[Ee]pisode|[Ss]torm|[Rr]ole|[Ss]implest)s?(?![\w/]|\.\w)")
 """Matches a term of this project, unless it is part of something to type, such as `--episode` or `roles.py`."""
 STUDENT_COMMANDS = sorted(set(cli.lab.commands) - set(cli.STAFF_COMMANDS))
-STUDENT_PACKAGES = "cluster debugger go linearizability live presubmit processes report runner scoring simulation"
+STUDENT_PACKAGES = """archives building catalogue cluster course debugger go grade linearizability live machine
+presubmit processes report runner scoring screen simulation starter story update watch"""
 FOR_AUTHORS = ("has a player, so it needs points=0",)
 """Parts of the messages that only the author of a test can get."""
 
