@@ -240,7 +240,7 @@ def _long_waits(waits: list[WaitingCall], snapshots: Mapping[str, Snapshot]) -> 
         state = snapshots[wait.dst].state
         yield f"  {wait}" if state == "running" else f"  {wait}, which is {state}"
     if len(waits) > MAX_CALLS_SHOWN:
-        yield f"  … {FILE} has the other calls"
+        yield "  … the report has the other calls"
 
 
 def _faults(cluster: Cluster, snapshots: Mapping[str, Snapshot]) -> list[str]:

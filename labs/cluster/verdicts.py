@@ -12,7 +12,7 @@ from labs.cluster import Cluster, NotInTime, ServerStopped
 from labs.cluster.failure_subjects import compared_in, hints_of, subject_of
 from labs.cluster.grading import Inconclusive, NoStart, no_start_message, run_graded_test
 from labs.cluster.wrong_reads import ReadConflict, anomaly_of, find_read_conflict
-from labs.course.exception_hints import has_task_bug, with_task_bug
+from labs.course.exception_hints import with_task_bug
 from labs.course.tracebacks import is_user_code, location_in_log, user_traceback
 from labs.traces.events import Subject, Symptom
 from labs.traces.findings import Cause, Finding, Frame, ReadAnomaly
@@ -113,7 +113,7 @@ def describe(error: Exception, cluster: Cluster) -> Finding:
     hints = hints_of(error)
     hint = next((hints[each] for each in (anomaly or symptom, symptom, "") if each in hints), "")
     finding = Finding(type(error).__name__, origin, cause, symptom, subject, proof, frames, cluster.episode_hint)
-    return replace(finding, anomaly=anomaly, hint=hint, has_task_bug=has_task_bug(map(cluster.log, cluster.names)))
+    return replace(finding, anomaly=anomaly, hint=hint)
 
 
 def _anomaly(error: Exception, cluster: Cluster) -> ReadAnomaly:

@@ -106,7 +106,7 @@ def describe_servers(snapshots: Mapping[str, Snapshot], involved: Collection[str
             last_lines.append(line)
     yield from (*first_lines, *handler_lines, *last_lines)
     if len(handlers) > MAX_HANDLERS_SHOWN or len(others) > MAX_OTHER_TASKS_SHOWN:
-        yield f"  … stuck.txt has the other {noun}s"
+        yield f"  … the report has the other {noun}s"
     if locked_up := [name for name, snapshot in snapshots.items() if _only_waits_for_locks(snapshot)]:
         yield f"  Every {noun} of {', '.join(locked_up)} that is not idle waits for a lock."
 

@@ -42,11 +42,6 @@ def with_error_summary(traceback: str) -> str:
     return f"{_summary(error[0], place.short())}\n\n{traceback}"
 
 
-def has_task_bug(logs: Iterable[str]) -> bool:
-    """Whether a server has logged a bug in a task."""
-    return any(map(_TASK_BUG.search, logs))
-
-
 def with_task_bug(message: str, servers: Iterable[str], log_of: Callable[[str], str]) -> str:
     """If a server has logged a bug in a task, add it below the message's first line."""
     for name in servers:

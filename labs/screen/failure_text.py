@@ -31,13 +31,14 @@ def format_failure(console: Console, attempt: Attempt, in_detail: bool, has_hint
     """Return the message of a failure, its test, and its evidence. Without a story, that is the ends of the logs."""
     failure = attempt.failure
     assert failure
-    rows = [*_message(console, failure.message), *format_test(console, attempt)]
+    lead, _, more = failure.message.partition("\n\n")  # a traceback, or the steps of a program
+    rows = [*_message(console, lead), *format_test(console, attempt)]
     if in_detail:
         rows += _rows(console, failure.where, "dim", indent="")
     if has_hint and failure.catches:
         rows += _rows(console, f"{HINT_PREFIX} {failure.catches}", "italic", indent="")
-    if failure.hang_report:
-        rows += [Text(), *_rows(console, failure.hang_report)]
+    for paragraph in filter(None, (more, failure.hang_report)):
+        rows += [Text(), *_rows(console, paragraph)]
     rows += _section(console, failure.story)
     if in_detail or not failure.story:
         rows += _logs(console, failure)
@@ -59,9 +60,9 @@ def format_notes(console: Console, notes: list[str]) -> list[Text]:
 
 
 def format_reminder(console: Console, attempt: Attempt) -> list[Text]:
-    """Return the message once more, for the end of a long failure. Of a long message, return only the headline."""
+    """Return the message's first paragraph once more, for the end of a long failure. If that is long, only a line."""
     assert attempt.failure
-    message = _message(console, attempt.failure.message)
+    message = _message(console, attempt.failure.message.partition("\n\n")[0])
     if len(message) > console.height // 2:
         message = _message(console, headline(attempt.failure.message))
     return [*message, *format_test(console, attempt)]

@@ -82,8 +82,6 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
     anomaly: ReadAnomaly = ""
     hint: str = ""
     """The text for this symptom from a `catches` block around the failed check."""
-    has_task_bug: bool = False
-    """Whether the message also reports an exception in a task of a server, which is the likelier cause."""
 
     def shows(self, symptom: str) -> bool:
         """Whether the failure has this symptom or anomaly. Every failure has the symptom ""."""

@@ -4,7 +4,6 @@ import pytest
 from pbservice_helpers import Service
 
 from common.host import CallFailed
-from common.task_bugs import PREFIX
 from labs.catalogue.selection import select
 from labs.course import inherited_course
 from labs.testing import about, catches, check_appends, expect_equal, token
@@ -76,15 +75,6 @@ def test_the_inner_block_wins_for_its_own_symptom(error, inner, hint):
             raise error
 
     assert run(test, "lab1_pbservice").finding.hint == hint
-
-
-def test_a_finding_says_whether_a_server_has_logged_a_bug_in_a_task():
-    async def test(cluster):
-        await Service.start(cluster, 1)
-        cluster.log = lambda name: f"{PREFIX}KeyError: 'k'"
-        raise AssertionError
-
-    assert run(test, "lab1_pbservice").finding.has_task_bug
 
 
 @pytest.mark.parametrize(("is_cut_by_the_test", "first_rule"), [(False, "B12"), (True, "A1")])

@@ -96,7 +96,13 @@ def test_the_message_is_always_on_the_screen_and_never_twice(show, size):
     assert above_the_prompt.count("wrong") == 1
 
 
-def test_of_a_long_traceback_only_the_error_is_repeated(show):
+def test_a_traceback_follows_the_test_and_is_not_repeated(show):
+    message = "pb-1 has stopped\nKeyError\n\nTraceback (most recent call last):\n" + "  a frame\n" * 30
+    output = show("lab1", one_test, {"message": message})
+    assert (output.count("KeyError\nin the test"), output.count("a frame")) == (2, 30)
+
+
+def test_of_a_long_message_only_the_error_is_repeated(show):
     message = "pb-1 has stopped\nTraceback (most recent call last):\n" + "  a frame\n" * 30 + "KeyError: 'k'"
     output = show("lab1", one_test, {"message": message})
     assert (output.count("a frame"), output.count("KeyError: 'k'")) == (30, 2)
