@@ -59,6 +59,7 @@ class FrameKind(StrEnum):
     SERVES = "S"
     CALLS = "C"
     GIVES_UP = "U"
+    CANNOT_DIAL = "D"
     REPLIES = "R"
     LOCKS = "L"
     EXITS = "X"

@@ -249,6 +249,8 @@ class GoProcess(SimProcess):
             case FrameKind.GIVES_UP if call := self._calls.pop(number, None):
                 began = self.waiting.pop(call)
                 call.time_out(round(self.world.loop.now - began, 3))
+            case FrameKind.CANNOT_DIAL:
+                self._record_refused_dial(body.decode(errors="replace"))
             case FrameKind.LOCKS:
                 self._choose_lateness(*_read_lock(body))
             case FrameKind.SERVES:
@@ -272,6 +274,16 @@ class GoProcess(SimProcess):
         self._calls[number] = call
         self.waiting[call] = loop.now
         call.future.add_done_callback(partial(self._call_ended, number), context=self.context)
+
+    def _record_refused_dial(self, server: str) -> None:
+        """Note a failed Dial in the trace. It sends no message, so it is no part of the digest."""
+        if self.world.recorder is None or server not in self.world.processes:  # such as "", for no backup
+            return
+        link = self.world.links.get((self.name, server))
+        is_cut = link is None or not link.up
+        text = f"{self.name} cannot dial {server}: {'there is no link' if is_cut else 'nobody listens there'}"
+        data = EventData(link=(self.name, server), reason="no link" if is_cut else "not listening")
+        self.world.record("note", self.name, text, "refused dial", data)
 
     def _set_timer(self, due: int) -> None:
         """Wake the process at the time `due` of its own clock, instead of the time set before. 0 means never."""

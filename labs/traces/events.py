@@ -127,7 +127,7 @@ class EventData(msgspec.Struct, frozen=True, omit_defaults=True):
     count: int = 0
     fault: str = ""
     reason: FailReason = ""
-    """In a "fail" event, why no reply will come."""
+    """In a "fail" event, why no reply will come. In a "refused dial", why it was refused."""
 
 
 NO_DATA: Final = EventData()

@@ -54,6 +54,7 @@ Subkind = Literal[
     "abandon episode",  # They go on early, because the test's action waits for them.
     "program step",  # Step number `count` of a program begins. Without `count`, its faults end.
     "late lock",  # A goroutine of the event's server comes `seconds` late to the Lock at `place`.
+    "refused dial",  # A server in Go cannot dial over `link`, for this `reason`.
     "gap",  # A long trace leaves out `count` events here.
     "storm",  # A storm has drawn `fault`, whose effects have their own events. Without `fault`, the storm begins.
     "attack",  # An attack has caused `fault`.
@@ -129,6 +130,7 @@ KINDS: Final[dict[Kind | Subkind, KindInfo]] = {
     "abandon episode": KindInfo("note", "run", colour="yellow"),
     "program step": KindInfo("note", "run", colour="yellow"),
     "late lock": KindInfo("note", "run", colour="yellow"),
+    "refused dial": KindInfo("note", "run", colour="red"),
     "gap": KindInfo("note", "run", colour="yellow"),
     "storm": KindInfo("note", "run", colour="yellow"),
     "attack": KindInfo("note", "run", colour="yellow"),

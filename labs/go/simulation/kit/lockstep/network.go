@@ -36,6 +36,9 @@ func (network) Serve() error {
 func (network) Reach(server string) bool {
 	mu.Lock()
 	found := reachable[server]
+	if !found {
+		unsent = append(appendHeader(unsent, noDial, 0, len(server)), server...) // as in add, but without a copy
+	}
 	mu.Unlock()
 	if !found {
 		spend(costOfFailedDial)

@@ -40,6 +40,7 @@ const (
 	serves  = 'S'
 	calls   = 'C' // `number` identifies the call
 	givesUp = 'U' // the time for this call is over
+	noDial  = 'D' // a dial has failed. The body is the name of the server.
 	replies = 'R'
 	locks   = 'L' // asks how late a Lock comes
 	exits   = 'X' // the program calls os.Exit(number). The body is the goroutine's stack.
