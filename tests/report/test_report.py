@@ -498,6 +498,20 @@ def test_a_restarted_process_does_not_depend_on_earlier_events(opened: Open) -> 
     assert page.evaluate("[...report.diagram.state.cone]") == [0, 0, 0, 0, 0, 1, 3]
 
 
+def test_the_list_calls_a_link_reliable_only_after_its_faults(opened: Open) -> None:
+    found = [
+        Event(0.0, "start", "a"),
+        Event(0.0, "start", "b"),
+        Event(0.1, "tap", "a", "b", text="no faults", subkind="untap"),
+        Event(0.2, "tap", "a", "b", text="all replies lost"),
+        Event(0.3, "tap", "a", "b", subkind="untap"),
+        Event(0.4, "tap", "b", "a", subkind="untap"),
+    ]
+    page = opened(Header(world="sim", package="lab1_pbservice"), found)
+    assert page.evaluate("report.diagram.list.events") == [0, 1, 3, 4]
+    assert page.locator(".events .row.fault .sign").all_text_contents() == ["✂", "✓"]
+
+
 def test_the_list_and_the_diagram_show_the_same_time(opened: Open) -> None:
     page = opened(*made_up(COUNT * 3))
     page.evaluate("report.diagram.toFailure()")

@@ -632,9 +632,14 @@ export class Diagram {
   _list() {
     if (!this.list) return;
     const {trace} = this, {matches, cone, selected} = this.state, events = [];
+    const unreliable = new Set();
     for (let i = 0; i < trace.length; i++) {
       if (trace.isHidden(i)) continue;
-      if (i === selected || (this.listed.has(groupOf(KINDS[trace.kind[i]])) && (matches ? matches[i] : !trace.isFolded(i)))) events.push(i);
+      const kind = KINDS[trace.kind[i]];
+      if (kind === "tap") unreliable.add(`${trace.src[i]} ${trace.dst[i]}`);
+      // A tap that only records messages changes nothing. "The link is reliable" is news only after faults.
+      if (kind === "untap" && !unreliable.delete(`${trace.src[i]} ${trace.dst[i]}`) && i !== selected) continue;
+      if (i === selected || (this.listed.has(groupOf(kind)) && (matches ? matches[i] : !trace.isFolded(i)))) events.push(i);
     }
     this.list.show(trace, events, cone);
   }

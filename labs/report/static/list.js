@@ -6,6 +6,9 @@ import {el} from "./dom.js";
 
 const ROW = 22;
 const SIGNS = {message: "→", operation: "▭", fault: "✂", process: "▶", log: "▪", note: "✎"};
+const ENDS_OF_FAULTS = new Set(["untap", "join", "release", "release replies", "sound disk"]);
+
+const signOf = (kind) => INFO[kind].sign || (ENDS_OF_FAULTS.has(kind) ? "✓" : SIGNS[groupOf(kind)]);
 
 export class EventList {
   /** `onPick(event)` is called when the user selects a row, `onScroll(event)` when they scroll the list. */
@@ -69,7 +72,7 @@ export class EventList {
     const row = el("div", {class: classes.filter(Boolean).join(" "), role: "option", id: `event-${event}`,
       "aria-selected": event === this.selected, "aria-posinset": place + 1, "aria-setsize": this.events.length},
     el("span", {class: "when"}, trace.t[event].toFixed(3)), el("span", {class: "who"}, lane),
-    el("span", {class: "sign", title: group}, INFO[kind].sign || SIGNS[group]), el("span", {class: "what"}, trace.describe(event).split("\n", 1)[0].slice(0, 400)));
+    el("span", {class: "sign", title: group}, signOf(kind)), el("span", {class: "what"}, trace.describe(event).split("\n", 1)[0].slice(0, 400)));
     row.style.top = `${place * ROW}px`;
     row.dataset.event = event;
     return row;
