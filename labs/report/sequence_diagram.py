@@ -98,13 +98,9 @@ def diagram_of(lines: Sequence[Line], events: Sequence[Event]) -> Diagram:
         dead_after = {lane.x for lane in lanes if dead.issuperset(lane.members)}
         dead_before = rows[-1].dead_after if rows else set()
         arrow = _arrow(line, lane_of, _fates(line, lines, journeys)) if line.src and line.dst else None
-        marked = [] if arrow else sorted({lane_of[name].x for name in _names(line)})
+        marked = [] if arrow else sorted({lane_of[name].x for name in line.names})
         rows.append(DiagramRow(line, _text(line, lane_of), arrow, marked, dead_before, dead_after))
     return Diagram(lanes, rows)
-
-
-def _names(line: Line) -> tuple[str, ...]:
-    return (line.src, *line.dst) if line.src else line.dst
 
 
 def _is_client(name: str, roles: Mapping[str, str]) -> bool:
@@ -123,7 +119,7 @@ def _in_order(names: Iterable[str], roles: Mapping[str, str]) -> list[str]:
 
 def _groups(lines: Sequence[Line], roles: Mapping[str, str]) -> list[list[str]]:
     """Return the servers of each lane. Groups are merged one by one, until there are few enough lanes."""
-    names = _in_order({name for line in lines for name in _names(line)}, roles)
+    names = _in_order({name for line in lines for name in line.names}, roles)
     lanes = {name: [name] for name in names}
     for group in _mergeable(names, lines, roles):
         if len(lanes) <= MAX_LANES:
@@ -225,6 +221,6 @@ def _tip(start: int, end: int, fate: DeliveryStatus) -> ArrowTip:
 
 def _text(line: Line, lane_of: Mapping[str, Lane]) -> str:
     """Return the text of a row. It names the servers, unless the row has an arrow between lanes of single servers."""
-    is_exact = line.src and line.dst and all(len(lane_of[name].members) == 1 for name in _names(line))
+    is_exact = line.src and line.dst and all(len(lane_of[name].members) == 1 for name in line.names)
     is_note = not (line.src or line.dst)
     return printable_line(line.label if line.label and (is_exact or is_note) else line.text)

@@ -25,14 +25,15 @@ To work out the story of a trace by hand, follow these steps. The head of each m
    answer (`stuck_server`), and how far a waiting write got (`value_flow`). A failure without any answer, value or
    fault to start from also gets the calls that still repeat or wait.
 5. Complete each call of an agreement to its whole broadcast, and each repeated call to its series (`repeated_calls`).
-6. Add the faults of the servers in these calls (`fault_evidence`), who was in charge (`role_changes`), and the writes
-   that never reached the server with the wrong answer (`missed_writes`).
+6. Add who was in charge (`role_changes`), and the writes that never reached the server with the wrong answer
+   (`missed_writes`).
 7. Add the other messages that the test has held back or repeated, with their arrival (`held_messages`).
 8. Above Paxos, give the messages that carry one value of a log a single line (`log_values`).
-9. Sort the lines by their place in the trace, and end with the failure (`build_story`).
+9. Add every fault that touches a process of these lines (`fault_lines`).
+10. Sort the lines by their place in the trace, and end with the failure (`build_story`).
 
 A wrong computation, such as an uneven configuration, skips steps 2 to 6: its story has only the compared requests, the
-changes between them, and what the test has held back.
+changes between them, what the test has held back, and the faults.
 
 The other modules choose no evidence. These read the trace:
 
@@ -47,8 +48,9 @@ The other modules choose no evidence. These read the trace:
 These write the story:
 
 * `call_layout`, `call_narrator`: Which calls share a line, and the words for them.
-* `message_text`, `abbreviate_messages`: The text of one message.
+* `left_out_calls`: How many calls are not shown before a line.
+* `message_text`, `abbreviate_messages`: The text of one message, at several levels of detail.
 * `operation_lines`: The lines of operations, and the last line.
-* `lines`, `contractions`: A line, and its rows in a terminal.
+* `lines`, `contractions`: A line, and its rows in a terminal, which are at most two.
 * `table_text`: The state table. `attach_to_failure` adds it and the story to a `Failure`.
 """

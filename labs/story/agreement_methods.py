@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final
 
-from labs.story.call_lists import group_calls
+from labs.story.call_lists import group_by
 from labs.story.call_outcomes import SIMULTANEOUS_SECONDS, Call
 from labs.story.server_groups import stem
 from labs.traces.events import HARNESS, Event
@@ -24,7 +24,7 @@ a half because retries go to single servers.
 def agreement_methods(calls: Sequence[Call], events: Sequence[Event]) -> set[str]:
     """If the servers of a group broadcast to each other, return the methods that are used only within groups."""
     inside = [call for call in calls if stem(call.src) == stem(call.dst)]
-    by_caller_and_method = group_calls(inside, lambda call: (call.src, call.method))
+    by_caller_and_method = group_by(inside, lambda call: (call.src, call.method))
     if not any(_are_broadcasts(same, events) for same in by_caller_and_method.values()):
         return set()
     outside = [call for call in calls if stem(call.src) != stem(call.dst) and call.src != HARNESS]

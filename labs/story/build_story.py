@@ -1,6 +1,6 @@
 """Collect the evidence of a failed run, and put it in order.
 
-First the rules choose calls. Then come the lines that depend on these calls: their servers' faults, and the roles.
+First the rules choose calls. Then come the lines that depend on these calls: the roles, and the faults.
 Then the calls are put into words. All lines are sorted by their place in the trace, and the failure comes last.
 """
 
@@ -9,9 +9,9 @@ from typing import Final, NamedTuple
 
 from labs.cluster.log_warnings import without_warnings
 from labs.course import Course
-from labs.story import conflicting_answers, fault_evidence, held_messages
+from labs.story import conflicting_answers, fault_evidence, fault_lines, held_messages
 from labs.story.call_lists import without_none
-from labs.story.call_narrator import Narrator
+from labs.story.call_narrator import call_lines
 from labs.story.call_outcomes import Call
 from labs.story.failure_focus import focus_of, verdict_in
 from labs.story.hang_evidence import unfinished_calls
@@ -53,7 +53,7 @@ class Story(NamedTuple):
             return frozenset()
         names = set(self.subject.servers)
         for line in self.lines:
-            names.update((line.src, *line.dst))
+            names.update(line.names)
         return frozenset(names - {"", HARNESS})
 
     @property
@@ -117,7 +117,7 @@ def _input_and_output(run: TraceIndex, last: Line) -> list[Line]:
 def _with_calls(
     run: TraceIndex, series: Sequence[CallSeries], lines: Sequence[Line], last: Line, ongoing: Sequence[Call] = ()
 ) -> list[Line]:
-    """Add the chosen calls to a story's other `lines`, and what the test has held back or changed besides them."""
+    """Add the chosen calls to a story's other `lines`, what the test has held back or changed, and the faults."""
     chosen = {call for each in series for call in each}
     few = held_messages.few_held_calls(run, chosen)
     shown = chosen.union(few)
@@ -127,7 +127,12 @@ def _with_calls(
         *conflicting_answers.changes_between_answers(run, shown),
     ]
     all_series = [*series, *([call] for call in few)]
-    return lines + Narrator(run, all_series, [*lines, last], ongoing).lines()
+    participants = fault_lines.participants_of(run, [each[0] for each in all_series], [*lines, last])
+    lines += fault_lines.process_lines(run, participants)
+    lines += call_lines(run, all_series, [*lines, last], ongoing)
+    told = {call.request.id for call in shown}.union(*(line.calls for line in lines))
+    lines += fault_lines.cut_lines(run, participants, [*lines, last])
+    return lines + fault_lines.loss_lines(run, participants, told)
 
 
 def _evidence(run: TraceIndex, verdict: RunVerdict, course: Course | None, last: Line) -> list[Line]:
@@ -135,10 +140,9 @@ def _evidence(run: TraceIndex, verdict: RunVerdict, course: Course | None, last:
     needed = [fault for fault in verdict.faults if fault.is_needed and fault.time <= last.time]
     hit_ids = {verdict.decisive_call_id, *(fault.call for fault in needed)}
     chosen = _chosen_calls(run, hit_ids)
-    faults = fault_evidence.server_faults(run, _servers_of_story(run, chosen.all, last), chosen.all)
-    calls = chosen.all + fault_evidence.calls_after_restarts(run, faults)
+    servers = fault_lines.participants_of(run, chosen.all, [last]).appearances
+    calls = chosen.all + fault_evidence.calls_after_restarts(run, servers)
     lines = [
-        *fault_evidence.server_lines(run, faults, calls),
         *fault_evidence.meanwhile_lines(run),
         *compared_operations(run),
         *describe_missed_writes(run),
@@ -149,7 +153,6 @@ def _evidence(run: TraceIndex, verdict: RunVerdict, course: Course | None, last:
     not_in_last_line = [call for call in calls if call.request.id not in last.calls]
     series = with_repeats(run, not_in_last_line, chosen.exact, chosen.ongoing)
     lines = _with_calls(run, series, lines, last, chosen.ongoing)
-    lines += fault_evidence.cut_lines(run, [*lines, last])
     return fault_evidence.mark_needed_faults(run, lines, needed)
 
 
@@ -206,14 +209,6 @@ def _without_ongoing_methods(run: TraceIndex, followed: list[Call], ongoing: Col
         return followed
     repeated = {(call.src, call.method) for call in ongoing}
     return [call for call in followed if (call.src, call.method) not in repeated]
-
-
-def _servers_of_story(run: TraceIndex, calls: Collection[Call], last: Line) -> set[str]:
-    """Return the servers and clerks whose faults matter. If the trace lacks messages, these are all servers."""
-    names = {*run.named, last.src}
-    for call in calls:
-        names.update((call.src, call.dst))
-    return names if run.has_all_messages else names | run.servers
 
 
 # --- if the trace lacks messages -------------------------------------------------------------------------------------

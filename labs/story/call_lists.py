@@ -34,17 +34,17 @@ def in_order(calls: Iterable[Call]) -> list[Call]:
     return sorted(calls, key=lambda call: call.sent_at)
 
 
-def group_calls(calls: Iterable[Call], key: Callable[[Call], Key]) -> dict[Key, list[Call]]:
-    """Return the calls for each key, in their given order."""
-    groups: dict[Key, list[Call]] = {}
-    for call in calls:
-        groups.setdefault(key(call), []).append(call)
+def group_by(items: Iterable[T], key: Callable[[T], Key]) -> dict[Key, list[T]]:
+    """Return the items for each key, in their given order."""
+    groups: dict[Key, list[T]] = {}
+    for item in items:
+        groups.setdefault(key(item), []).append(item)
     return groups
 
 
 def last_of_each(calls: Iterable[Call], key: Callable[[Call], Hashable]) -> list[Call]:
     """Return the last call for each key, in the order in which these were sent."""
-    return in_order(group[-1] for group in group_calls(calls, key).values())
+    return in_order(group[-1] for group in group_by(calls, key).values())
 
 
 def attempts(tries: Sequence[Call]) -> list[Call]:

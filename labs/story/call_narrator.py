@@ -5,15 +5,20 @@ The evidence has chosen the calls, and `call_layout` decides which of them share
 
 from collections.abc import Sequence
 
+from labs.story.abbreviate_messages import Detail
 from labs.story.call_layout import CallLayout, Delivery
-from labs.story.call_lists import group_calls
+from labs.story.call_lists import group_by, in_order
 from labs.story.call_outcomes import LATE_THRESHOLD_SECONDS, SIMULTANEOUS_SECONDS, Call
-from labs.story.lines import DeliveryStatus, Line
+from labs.story.contractions import Contractor
+from labs.story.left_out_calls import LeftOutCalls
+from labs.story.lines import DeliveryStatus, Line, fits, with_shorter
 from labs.story.log_requests import contains
 from labs.story.log_values import ValueCalls
 from labs.story.message_text import (
     MAX_REPLY_LENGTH,
     MAX_REQUEST_LENGTH,
+    details_of,
+    error_text,
     message_text,
     named_content,
     part_text,
@@ -22,29 +27,73 @@ from labs.story.message_text import (
 from labs.story.repeated_calls import CallSeries, round_of
 from labs.story.server_groups import format_names
 from labs.story.trace_index import TraceIndex
+from labs.support.text import printable_line
 from labs.traces.events import HARNESS, Event
 
 
-class Narrator:
-    """Writes the lines of a story's calls."""
+def call_lines(
+    run: TraceIndex, series: Sequence[CallSeries], others: Sequence[Line], ongoing: Sequence[Call]
+) -> list[Line]:
+    """Return the lines of a story's calls, in any order.
+
+    `others` are the story's other lines. The `ongoing` calls of a hang stand for many similar ones.
+    """
+    layout = CallLayout(run, series, others, ongoing)
+    left_out = LeftOutCalls(run, series, others)
+    narrators = [_Narrator(run, layout, left_out, ongoing, detail) for detail in details_of(run)]
+    lines = []
+    for calls in layout.broadcasts:
+        lines += _broadcast_lines(run, narrators, calls)
+    for value in layout.values:
+        lines += _value_lines(run, narrators, layout, value)
+    for calls in [*layout.broadcasts, *(value.calls for value in layout.values)]:
+        for deliveries in narrators[0].late_arrivals(calls):
+            lines.append(with_shorter([narrator.arriving(deliveries) for narrator in narrators]))
+    return lines
+
+
+def _broadcast_lines(
+    run: TraceIndex, narrators: Sequence["_Narrator"], calls: Sequence[Call], value: ValueCalls | None = None
+) -> list[Line]:
+    """Return the line of equal requests. If their outcomes do not fit into one line, each gets its own."""
+    line = with_shorter([narrator.sending(calls, value) for narrator in narrators])
+    if _fits(run, line):
+        return [line]
+    parts = narrators[-1].by_outcome(calls).values()
+    return [with_shorter([narrator.sending(in_order(part), value) for narrator in narrators]) for part in parts]
+
+
+def _value_lines(
+    run: TraceIndex, narrators: Sequence["_Narrator"], layout: CallLayout, value: ValueCalls
+) -> list[Line]:
+    """Return the line of the calls that carry a value. If they do not fit into one line, each step gets its own."""
+    line = with_shorter([narrator.value_line(value) for narrator in narrators if narrator.detail.has_numbers])
+    if _fits(run, line):
+        return [line]
+    lines = []
+    for calls in layout.broadcasts_of(value.calls):
+        lines += _broadcast_lines(run, narrators, calls, value)
+    return lines
+
+
+def _fits(run: TraceIndex, line: Line) -> bool:
+    shortest = (line.text, *line.shorter)[-1]
+    return fits(Contractor().contracted(printable_line(shortest)), len(f"{run.events[-1].t:.4f}"))
+
+
+class _Narrator:
+    """Writes the lines of a story's calls with one level of detail."""
 
     def __init__(
-        self, run: TraceIndex, series: Sequence[CallSeries], others: Sequence[Line], ongoing: Sequence[Call] = ()
+        self, run: TraceIndex, layout: CallLayout, left_out: LeftOutCalls, ongoing: Sequence[Call], detail: Detail
     ) -> None:
-        """`others` are the story's other lines. The `ongoing` calls of a hang stand for many similar ones."""
         self._run = run
+        self._layout = layout
+        self._left_out = left_out
         self._ongoing = ongoing
-        self._layout = CallLayout(run, series, others, ongoing)
+        self.detail = detail
 
-    def lines(self) -> list[Line]:
-        """Return the lines, in any order."""
-        layout = self._layout
-        lines = [*map(self._sending, layout.broadcasts), *map(self._value_line, layout.values)]
-        for calls in [*layout.broadcasts, *(value.calls for value in layout.values)]:
-            lines += [self._arriving(deliveries) for deliveries in self._late_arrivals(calls)]
-        return lines
-
-    def _late_arrivals(self, calls: Sequence[Call]) -> list[list[Delivery]]:
+    def late_arrivals(self, calls: Sequence[Call]) -> list[list[Delivery]]:
         """Return the arrivals of a broadcast that get lines of their own. Those in one list share a line."""
         together: list[list[Delivery]] = []
         for delivery in self._layout.told_apart:
@@ -61,7 +110,7 @@ class Narrator:
         if first.call is other.call or first.what == "reply":
             return False
         is_simultaneous = self._time(other.event) <= self._time(first.event) + SIMULTANEOUS_SECONDS
-        return is_simultaneous and self._arriving([first]).label == self._arriving([other]).label
+        return is_simultaneous and self.arriving([first]).label == self.arriving([other]).label
 
     def _time(self, index: int) -> float:
         return self._run.events[index].t
@@ -71,13 +120,34 @@ class Narrator:
 
     # --- the line at which a request is sent -------------------------------------------------------------------------
 
-    def _sending(self, calls: Sequence[Call], request: str = "") -> Line:
-        """Return the line of equal requests. `request` replaces their usual text."""
+    def sending(self, calls: Sequence[Call], value: ValueCalls | None = None) -> Line:
+        """Return the line of equal requests. If they carry a `value` of a log, it replaces their usual text."""
         first = calls[0]
+        request = self._with_value(first, value) if value else self._brief(first, first.request, MAX_REQUEST_LENGTH)
+        line = self._sending(calls, request)
+        count = self._left_out.before(calls, only_equal=value is not None)
+        if not count:
+            return line
+        note = f" ({count} earlier not shown)" if self.detail.request_share == 1 else f" (+{count} earlier)"
+        return line._replace(text=line.text + note, label=line.label + note)
+
+    def by_outcome(self, calls: Sequence[Call]) -> dict[str, list[Call]]:
+        """Group equal requests by the words for what has become of them."""
         room = MAX_REPLY_LENGTH // max(1, len({call.outcome for call in calls if call.reply}))
-        in_order = sorted(calls, key=lambda call: (call.reply is None, call.dst))
-        outcomes = group_calls(in_order, lambda call: self._outcome(call, room))
-        sent = (request or self._brief(first, first.request, MAX_REQUEST_LENGTH)) + self._how_often(calls)
+        answered_first = sorted(calls, key=lambda call: (call.reply is None, call.dst))
+        return group_by(answered_first, lambda call: self._outcome(call, room))
+
+    def _with_value(self, call: Call, value: ValueCalls) -> str:
+        others = [each.entry.value for each in self._layout.values]
+        first = value.calls[0]
+        text = part_text(self._run, first, first.request, value.entry.value, MAX_REQUEST_LENGTH, others, self.detail)
+        instance = "" if value.entry.instance is None else f" for instance {value.entry.instance}"
+        return f"{call.method}{instance}: {text}"
+
+    def _sending(self, calls: Sequence[Call], request: str) -> Line:
+        first = calls[0]
+        outcomes = self.by_outcome(calls)
+        sent = request + self._how_often(calls)
         if len(outcomes) == 1:
             label = f"{sent} → {next(iter(outcomes))}"
             text = f"{_caller(first)} → {_callees(calls)}: {label}"
@@ -91,14 +161,10 @@ class Narrator:
         callees = tuple(call.dst for call in calls)
         return Line(first.request.t, text, ids, "message", first.sent_at, first.src, callees, label, self._fate(calls))
 
-    def _value_line(self, value: ValueCalls) -> Line:
+    def value_line(self, value: ValueCalls) -> Line:
         """Return one line for the calls that carry a value. Only the first request has the value and the arrow."""
-        first = value.calls[0]
-        others = [each.entry.value for each in self._layout.values]
-        text = part_text(self._run, first, first.request, value.entry.value, MAX_REQUEST_LENGTH, others)
-        instance = "" if value.entry.instance is None else f" for instance {value.entry.instance}"
         beginning, *later = self._layout.broadcasts_of(value.calls)
-        line = self._sending(beginning, f"{first.method}{instance}: {text}")
+        line = self.sending(beginning, value)
         for calls in later:
             step = self._sending(calls, calls[0].method)
             when = f"at {step.time:.4f} s," if step.time > line.time + SIMULTANEOUS_SECONDS else "then"
@@ -127,7 +193,8 @@ class Narrator:
         if call not in similar or len(similar) == len(round_of(self._run, call)):
             return ""
         at_least = "" if self._run.has_all_messages else "at least "
-        return f", one of {at_least}{len(similar)} calls of {call.method} since {similar[0].request.t:.4f} s"
+        kind = "" if self.detail.is_terse else f" calls of {call.method}"
+        return f", one of {at_least}{len(similar)}{kind} since {similar[0].request.t:.4f} s"
 
     def _fate(self, calls: Sequence[Call]) -> DeliveryStatus:
         """Return what has become of these calls, if that is the same for all."""
@@ -151,14 +218,18 @@ class Narrator:
         if self._layout.is_repeated(call):
             return outcome
         if call.arrived_at and call.held == "request":
-            held = f"held back, arrives at {self._time(call.arrived_at[0]):.4f} s"
+            held = "held back" + self._arrives_at(call.arrived_at[0])
             outcome = f"{held} → {outcome}" if call.reply else held
         elif call.arrived_at and self._time(call.arrived_at[0]) > call.request.t + self._usual_delay(call):
-            outcome += f", the request arrives at {self._time(call.arrived_at[0]):.4f} s"
+            arrives = "delayed until" if self.detail.is_terse else "the request arrives at"
+            outcome += f", {arrives} {self._time(call.arrived_at[0]):.4f} s"
         outcome += self._back(call)
         if len(call.arrived_at) > 1 and "copy" not in apart:
             outcome += f", arrives again at {self._time(call.arrived_at[-1]):.4f} s{self._second_reply(call)}"
         return outcome
+
+    def _arrives_at(self, index: int) -> str:
+        return " for a while" if self.detail.is_terse else f", arrives at {self._time(index):.4f} s"
 
     def _usual_delay(self, call: Call) -> float:
         """Return the longest delay that goes without saying. A value's line may stand before lines that overtake it."""
@@ -170,7 +241,7 @@ class Narrator:
             return ""
         returned = self._time(call.returned_at)
         if call.held == "reply":
-            return f", held back, arrives at {returned:.4f} s"
+            return ", held back" + self._arrives_at(call.returned_at)
         is_held = call.reply is not None and returned > call.reply.t + SIMULTANEOUS_SECONDS
         is_slow = returned > self._time(call.arrived_at[0]) + LATE_THRESHOLD_SECONDS
         return f", back at {returned:.4f} s" if is_held or is_slow else ""
@@ -212,7 +283,7 @@ class Narrator:
 
     def _answer(self, call: Call, reply: Event, room: int) -> str:
         if reply.text:
-            return f"refused: {reply.text}"
+            return f"refused: {error_text(reply.text, self.detail)}"
         if call not in self._layout.of_values:
             return self._brief(call, reply, room)
         has_value = contains(named_content(reply), self._layout.of_values[call])
@@ -220,7 +291,8 @@ class Narrator:
 
     # --- the line at which a late message arrives --------------------------------------------------------------------
 
-    def _arriving(self, deliveries: Sequence[Delivery]) -> Line:
+    def arriving(self, deliveries: Sequence[Delivery]) -> Line:
+        """Return the line at which late messages arrive."""
         index, what, call = deliveries[0]
         calls = [each.call for each in deliveries]
         name = f"{call.method} of {self._layout.first_of_broadcast[call].request.t:.4f} s"
@@ -243,7 +315,7 @@ class Narrator:
         return f" → then {self._answer(call, call.replies[-1], MAX_REPLY_LENGTH)}"
 
     def _brief(self, call: Call, message: Event, room: int) -> str:
-        return message_text(self._run, call, message, room, self._layout.calls)
+        return message_text(self._run, call, message, room, self._layout.calls, self.detail)
 
 
 def _without_reply(call: Call) -> str:
@@ -253,10 +325,7 @@ def _without_reply(call: Call) -> str:
         return "dropped by the test" if call.held else "lost"
     if "request" in (call.held, call.stopped) and not call.arrived_at:
         return _held(call)
-    if call.cut is not None and not call.arrived_at:
-        began, ended = call.cut
-        return f"no link since {began:.4f} s" if ended is None else f"no link from {began:.4f} s to {ended:.4f} s"
-    if reason == "no link":
+    if reason == "no link" or (call.cut is not None and not call.arrived_at):
         return "no link"
     if reason == "not listening":
         return "nobody listens there"

@@ -4,7 +4,7 @@ Unlike `abbreviate_messages`, this loses nothing: the reader can restore each te
 """
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from typing import Final
 
 from labs.story.server_groups import format_names, stem
@@ -20,8 +20,8 @@ _FIRST_FIELD: Final = re.compile(rf"{_STRING}|\b(?P<type>\w+)\((?P<field>\w+)=")
 _LIST_OF_NAMES: Final = re.compile(rf'{_STRING}|\[(?P<names>"[\w-]+-\d+"(?:, "[\w-]+-\d+")+)\]')
 
 
-def contracted(texts: Iterable[str]) -> Iterator[str]:
-    """Yield the texts of a story's lines without their repetitions.
+class Contractor:
+    """Removes the repetitions from the texts of a story's lines, which it gets in order.
 
     Example:
         - ck-1 → kv-0: Execute(op=Op(kind="put", key="a", value="1")) → Value(value="")
@@ -29,13 +29,23 @@ def contracted(texts: Iterable[str]) -> Iterator[str]:
         + ck-1 → kv-0: Execute(Op(kind="put", key="a", value="1")) → Value("")
         + kv-0 → kv-1: Accept for instance 3: Op(as above) → Accepted
     """
-    latest_fields: dict[str, str] = {}
-    for text in texts:
-        short = _NAME_OF_TYPE.sub(_without_field_name, text)
-        short = _FIRST_FIELD.sub(_without_field_name, short)
-        yield _with_references(_LIST_OF_NAMES.sub(_as_group, short), latest_fields)
-        if text.endswith("…"):  # the line was cut, maybe inside a record that is now the latest of its type
-            latest_fields.clear()
+
+    def __init__(self) -> None:
+        self._latest_fields: dict[str, str] = {}
+
+    def contracted(self, text: str) -> str:
+        """Return a text without its repetitions."""
+        return _contracted(text, dict(self._latest_fields))
+
+    def remember(self, text: str) -> None:
+        """Note that this text is shown, so that the next ones can refer to it."""
+        _contracted(text, self._latest_fields)
+
+
+def _contracted(text: str, latest_fields: dict[str, str]) -> str:
+    short = _NAME_OF_TYPE.sub(_without_field_name, text)
+    short = _FIRST_FIELD.sub(_without_field_name, short)
+    return _with_references(_LIST_OF_NAMES.sub(_as_group, short), latest_fields)
 
 
 def _without_field_name(match: re.Match[str]) -> str:

@@ -17,7 +17,7 @@ from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final
 
-from labs.story.call_lists import group_calls, last_of
+from labs.story.call_lists import group_by, last_of
 from labs.story.call_outcomes import LATE_THRESHOLD_SECONDS, Call
 from labs.story.trace_index import TraceIndex
 
@@ -58,7 +58,7 @@ def _follow_chain(run: TraceIndex) -> list[Call]:
         - pb-3 → vs: Ping("pb-3", 2), 99 times → Done()
     """
     ended_or_old = [call for call in run.calls if not run.is_under_way(call)]
-    by_caller = group_calls(ended_or_old, lambda call: call.src_group)
+    by_caller = group_by(ended_or_old, lambda call: call.src_group)
     first_callers = _first_callers(run)
     queue = deque(run.groups.group_or_server(name) for name in first_callers)
     silent = _silent_at_first(run, first_callers)
@@ -117,9 +117,9 @@ def _without_agreements(run: TraceIndex, calls: Sequence[Call]) -> list[Call]:
 def _ongoing_calls(run: TraceIndex, calls: Sequence[Call]) -> list[Call]:
     """Of the calls of one caller, return one for each method, called group and status that is still going on."""
     chosen = []
-    for same_method in group_calls(calls, lambda call: (call.method, run.groups.group(call.dst))).values():
+    for same_method in group_by(calls, lambda call: (call.method, run.groups.group(call.dst))).values():
         ongoing = _answered_if_any(_repeating_or_waiting(run, same_method))
-        for same_status in group_calls(ongoing, lambda call: call.status).values():
+        for same_status in group_by(ongoing, lambda call: call.status).values():
             call = _last_ended(_on_subject_if_repeated(run, same_status))
             chosen += [call, *_same_request_to_others(run, call)]
     return chosen
@@ -128,7 +128,7 @@ def _ongoing_calls(run: TraceIndex, calls: Sequence[Call]) -> list[Call]:
 def _repeating_or_waiting(run: TraceIndex, calls: Sequence[Call]) -> list[Call]:
     """Return the calls whose status repeats until the end, and those for which a living caller still waits."""
     ongoing = []
-    for same_status in group_calls(calls, lambda call: call.status).values():
+    for same_status in group_by(calls, lambda call: call.status).values():
         if repeats_until_end(run, same_status):
             ongoing += same_status
         else:
@@ -205,7 +205,7 @@ def _same_request_to_others(run: TraceIndex, call: Call) -> list[Call]:
     if call.reply is not None and run.topic(call) == "neither":
         return []
     others = []
-    for server, to_server in group_calls(run.equal_to(call), lambda other: other.dst).items():
+    for server, to_server in group_by(run.equal_to(call), lambda other: other.dst).items():
         if server != call.dst and repeats_until_end(run, to_server):
             others.append(_last_ended(to_server))
     return others

@@ -10,15 +10,18 @@ from collections.abc import Collection, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
-from labs.story.call_lists import group_calls
+from labs.story.abbreviate_messages import FULL
+from labs.story.call_lists import group_by
 from labs.story.call_outcomes import SIMULTANEOUS_SECONDS, Call
 from labs.story.lines import DeliveryStatus, Line
-from labs.story.message_text import MAX_REQUEST_LENGTH, message_text
+from labs.story.message_text import message_text
 from labs.story.server_groups import format_links, format_names
 from labs.story.trace_index import TraceIndex
 
 MAX_SINGLE_MESSAGES: Final = 2
 """Up to this many held messages of one caller are written out. A broadcast counts as one."""
+MAX_SUMMARISED_LENGTH: Final = 60
+"""A request in a line that counts messages is shortened to about this many characters."""
 
 
 class _Held(NamedTuple):
@@ -49,7 +52,7 @@ def few_held_calls(run: TraceIndex, chosen: Collection[Call]) -> list[Call]:
 
 def _by_caller(run: TraceIndex, left_out: Collection[Call]) -> list[list[Call]]:
     trapped = [call for call in run.calls if (call.held or call.is_copied) and call not in left_out]
-    return list(group_calls(trapped, lambda call: call.src_group).values())
+    return list(group_by(trapped, lambda call: call.src_group).values())
 
 
 def _count_messages(calls: Sequence[Call]) -> int:
@@ -125,7 +128,7 @@ def _contents(run: TraceIndex, held: Sequence[_Held]) -> str:
     """Count the messages of each name. If all are the same request, write it out."""
     first = held[0].call
     if all(each.call.identity == first.identity and each.name == first.method for each in held):
-        counts = {message_text(run, first, first.request, MAX_REQUEST_LENGTH, ()): len(held)}
+        counts = {message_text(run, first, first.request, MAX_SUMMARISED_LENGTH, (), FULL): len(held)}
     else:
         counts = Counter(each.name for each in held)
     return ", ".join(name if count == 1 else f"{name} ({count} times)" for name, count in counts.items())

@@ -1,17 +1,22 @@
 """A line of a story. The terminal prints it as text, and the report draws it as a row of a sequence diagram."""
 
+import re
 import textwrap
 from collections.abc import Sequence
 from typing import Final, Literal, NamedTuple
 
-from labs.story.contractions import contracted
+from labs.story.contractions import Contractor
 from labs.support.text import printable_line
-from labs.traces.state_table import truncate_line
 
-MAX_LINE_LENGTH: Final = 450
-"""The terminal cuts the text of a line at this length."""
+MAX_ROWS: Final = 2
+"""A line takes at most this many rows, if the story has at least `USUAL_COLUMNS`."""
+USUAL_COLUMNS: Final = 78
+"""The width of a story in a terminal of 80 columns. A narrower story has the same words, in more rows."""
 
-LineKind = Literal["message", "summary", "operation", "fault", "death", "note", "failure"]
+_SPACE_BEFORE_UNIT: Final = re.compile(r"(?<=\d) (?=s\b)")
+_GLUE: Final = "\N{NO-BREAK SPACE}"
+
+LineKind = Literal["message", "summary", "operation", "fault", "death", "loss", "note", "failure"]
 """The kinds of line.
 
 The diagram draws a `message` as an arrow, and a `summary` of held messages if they have one sender. An `operation` or
@@ -40,6 +45,13 @@ class Line(NamedTuple):
     fate: DeliveryStatus = ""
     needed: tuple[str, ...] = ()
     """The faults in this line without which the test was run, and has passed."""
+    shorter: tuple[str, ...] = ()
+    """Other versions of `text` for a terminal, each with fewer details than the one before."""
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        """The servers and clerks that the line is about."""
+        return (self.src, *self.dst) if self.src else self.dst
 
     @property
     def remarks(self) -> list[str]:
@@ -48,17 +60,59 @@ class Line(NamedTuple):
         return [f"The test passes without this{each}." for each in details]
 
 
+def with_shorter(versions: Sequence[Line]) -> Line:
+    """Return the first version of a line, with the texts of the others as its shorter ones."""
+    _, *shorter = dict.fromkeys(line.text for line in versions)
+    return versions[0]._replace(shorter=tuple(shorter))
+
+
 def rows_of(lines: Sequence[Line], columns: int = 100) -> list[str]:
     """Return the rows for a terminal of this width. Each line begins with its time in seconds."""
-    width = max((len(f"{line.time:.4f}") for line in lines), default=0)
-    texts = contracted(truncate_line(printable_line(line.text), MAX_LINE_LENGTH) for line in lines)
     rows = []
-    for line, text in zip(lines, texts, strict=True):
+    width = _width_of_times(lines)
+    for line, text in zip(lines, texts_of(lines, max(columns, USUAL_COLUMNS)), strict=True):
         rows += _wrapped(f"{line.time:{width}.4f}", text, columns)
         for remark in line.remarks:
             rows += _wrapped(" " * width, f"^ {remark}", columns)
     return rows
 
 
+def texts_of(lines: Sequence[Line], columns: int) -> list[str]:
+    """Return the longest version of each line that fits into `MAX_ROWS` rows. If none does, cut the shortest."""
+    width = _width_of_times(lines)
+    contractor = Contractor()
+    texts = []
+    for line in lines:
+        for version in map(printable_line, (line.text, *line.shorter)):
+            text = contractor.contracted(version)
+            if fits(text, width, columns):
+                contractor.remember(version)
+                break
+        else:
+            text = _cut_to_fit(text, width, columns)
+            contractor = Contractor()  # the cut may hide a record that is now the latest of its type
+        texts.append(text)
+    return texts
+
+
+def fits(text: str, width_of_time: int, columns: int = USUAL_COLUMNS) -> bool:
+    """Whether a text fits into `MAX_ROWS` rows after its time."""
+    return len(text) <= MAX_ROWS * columns and len(_wrapped(" " * width_of_time, text, columns)) <= MAX_ROWS
+
+
+def _cut_to_fit(text: str, width_of_time: int, columns: int) -> str:
+    """Leave out the middle of a text. Its beginning says who acts, and its end what came of it."""
+    half = min(len(text) // 2, columns)
+    while not fits(cut := f"{text[:half]}…{text[-half:]}", width_of_time, columns):
+        half -= 1
+    return cut
+
+
+def _width_of_times(lines: Sequence[Line]) -> int:
+    return max((len(f"{line.time:.4f}") for line in lines), default=0)
+
+
 def _wrapped(time: str, text: str, columns: int) -> list[str]:
-    return textwrap.wrap(text, columns, initial_indent=f"{time}  ", subsequent_indent="    ", break_on_hyphens=False)
+    glued = _SPACE_BEFORE_UNIT.sub(_GLUE, text)
+    rows = textwrap.wrap(glued, columns, initial_indent=f"{time}  ", subsequent_indent="    ", break_on_hyphens=False)
+    return [row.replace(_GLUE, " ") for row in rows]

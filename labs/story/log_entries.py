@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Sequence
 
 from labs.story.abbreviate_messages import is_status
-from labs.story.call_lists import first_and_last, group_calls, last_of, last_of_each, without_none
+from labs.story.call_lists import first_and_last, group_by, last_of, last_of_each, without_none
 from labs.story.call_outcomes import Call, request_ids
 from labs.story.consensus_rounds import preparation
 from labs.story.relevance import has_configuration, keys_in, numbers_named
@@ -32,7 +32,7 @@ def log_entries(run: TraceIndex, calls: Sequence[Call]) -> list[Call]:
     """
     agreements = [call for call in calls if run.is_agreement(call) and run.topic(call) != "data"]
     proposals = [call for call in agreements if call.method == agreements[0].method]
-    by_instance = group_calls(proposals, lambda call: (run.groups.group(call.src), _instances(call)))
+    by_instance = group_by(proposals, lambda call: (run.groups.group(call.src), _instances(call)))
     return first_and_last([in_instance[0] for in_instance in by_instance.values()])
 
 

@@ -3,48 +3,65 @@
 from collections.abc import Sequence
 from typing import Any, Final
 
-from labs.story.abbreviate_messages import MAX_TEXT_LENGTH, OMITTED, is_status, parts_of, shortened
+from labs.story.abbreviate_messages import DETAILS, OMITTED, Detail, is_status, parts_of, shortened
 from labs.story.call_outcomes import Call
 from labs.story.relevance import configurations, disputed_values_in, wanted_texts
 from labs.story.trace_index import TraceIndex
 from labs.traces.event_text import NamedMessage, content, format_value
 from labs.traces.events import Event
+from labs.traces.state_table import truncate_line
 
 MAX_REQUEST_LENGTH: Final = 160
 MAX_REPLY_LENGTH: Final = 100
 """A request and a reply are shortened to about this many characters. Different replies in one line share their room."""
 MAX_DATA_LENGTH: Final = 200
 """A message with a copy of the data gets more room, and so does the input of a wrong computation."""
+MAX_ERROR_LENGTH: Final = 200
 
 
-def message_text(run: TraceIndex, call: Call, message: Event, room: int, shown: Sequence[Call]) -> str:
-    """Return a text of about `room` characters for the request or a reply of a call.
+def details_of(run: TraceIndex) -> list[Detail]:
+    """Return the levels of detail at which the lines of this run are written."""
+    answer = run.events[-1].body if run.events[-1].kind == "answer" else None
+    rivals = (*run.subject.values, *([answer] if isinstance(answer, str) else []))
+    return [detail._replace(rivals=rivals) for detail in DETAILS]
+
+
+def message_text(run: TraceIndex, call: Call, message: Event, room: int, shown: Sequence[Call], detail: Detail) -> str:
+    """Return a text for the request or a reply of a call. With all details, it has about `room` characters.
 
     Keep the values in dispute, and the differences from similar messages of the calls that are `shown` in the story.
     """
+    alike = [other for other in shown if other.method == call.method]
     if message.kind == "request":
-        similar = [other.request for other in shown if other.method == call.method]
+        similar = [other.request for other in alike]
     else:
-        similar = [other.reply for other in shown if other.identity == call.identity and other.reply]
+        similar = [other.reply for other in alike if other.reply]
     value = _content(run, message)
-    unnamed = message.kind == "request" and not isinstance(value, NamedMessage)
-    form = f"{message.method}({{}})" if unnamed else "{}"
-    return part_text(run, call, message, value, room, [_content(run, each) for each in similar], form)
+    text = part_text(run, call, message, value, room, [_content(run, each) for each in similar], detail)
+    if message.kind == "request" and not isinstance(value, NamedMessage):
+        return f"{message.method}({text})"
+    return text
 
 
 def part_text(
-    run: TraceIndex, call: Call, message: Event, value: Any, room: int, others: Sequence[Any], form: str = "{}"
+    run: TraceIndex, call: Call, message: Event, value: Any, room: int, others: Sequence[Any], detail: Detail
 ) -> str:
-    """Like `message_text`, for any `value` in a message and the similar `others`. The text replaces `{}` in `form`."""
-    max_length = MAX_DATA_LENGTH if run.topic(call) == "data" or run.subject.is_computation else room
+    """Like `message_text`, for any `value` in a message and the similar `others`."""
+    share = detail.request_share if message.kind == "request" else detail.reply_share
+    max_length = share * (MAX_DATA_LENGTH if run.topic(call) == "data" or run.subject.is_computation else room)
     disputed = disputed_values_in(message, run.subject)
     wanted = wanted_texts(run.subject, disputed)
     for number, _ in configurations(value):
         wanted += [f"(num={number}, shards", f"(Num={number}, Shards", f'"Num":{number},"Shards"']
     known = message.src if message.kind == "request" else None
-    text = form.replace("{}", shortened(value, max_length, wanted, others, known))
-    hidden = [each for each in disputed if _beginning(each) not in text]  # in encoded data, for example
-    return f"{text} with {shortened(hidden[0], max_length)}" if len(hidden) == 1 else text
+    text = shortened(value, max_length, wanted, others, known, detail)
+    hidden = [each for each in disputed if _beginning(each, detail) not in text]  # in encoded data, for example
+    return f"{text} with {shortened(hidden[0], max_length, detail=detail)}" if len(hidden) == 1 else text
+
+
+def error_text(error: str, detail: Detail) -> str:
+    """Return the first line of an error. The failure's message has its traceback."""
+    return truncate_line(error.strip().partition("\n")[0], round(MAX_ERROR_LENGTH * max(detail.reply_share, 0.2)))
 
 
 def status_text(reply: Event) -> str:
@@ -71,10 +88,10 @@ def _content(run: TraceIndex, message: Event) -> Any:
     return value._replace(fields=parts | omitted) if isinstance(value, NamedMessage) else parts | omitted
 
 
-def _beginning(value: str) -> str:
+def _beginning(value: str, detail: Detail) -> str:
     """Return the first characters of a value, without quotes. A shortened message still shows that many."""
     unquoted = format_value(value)[1:-1]
-    return unquoted[: MAX_TEXT_LENGTH // 2 - 1]
+    return unquoted[: detail.text_length // 4 - 1]
 
 
 def named_content(message: Event) -> Any:

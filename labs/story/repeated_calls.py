@@ -6,7 +6,7 @@ refusal says little if it was repeated 200 times. The added calls mostly share t
 
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 
-from labs.story.call_lists import group_calls, in_order
+from labs.story.call_lists import group_by, in_order
 from labs.story.call_outcomes import Call
 from labs.story.trace_index import TraceIndex
 
@@ -19,7 +19,7 @@ def round_of(run: TraceIndex, call: Call) -> list[Call]:
     if not run.is_agreement(call):
         return [call]
     by_distance = sorted(run.equal_to(call), key=lambda other: abs(other.sent_at - call.sent_at))
-    return [to_replica[0] for to_replica in group_calls(by_distance, lambda other: other.dst).values()]
+    return [to_replica[0] for to_replica in group_by(by_distance, lambda other: other.dst).values()]
 
 
 def with_their_rounds(run: TraceIndex, calls: Sequence[Call]) -> list[Call]:

@@ -15,7 +15,7 @@ from collections.abc import Hashable, Sequence
 from itertools import pairwise
 from typing import Final
 
-from labs.story.call_lists import first_of, group_calls, last_of, last_of_each, without_none
+from labs.story.call_lists import first_of, group_by, last_of, last_of_each, without_none
 from labs.story.call_outcomes import Call
 from labs.story.log_entries import entries_about_shard
 from labs.story.relevance import has_configuration, is_get_request
@@ -36,7 +36,7 @@ def last_calls_by_method(run: TraceIndex, server: str, period: range) -> list[Ca
 
     entries = entries_about_shard(run, own, period)
     inputs = entries + _role_lookups(lookups, period, is_in_log=bool(entries) and not run.focus.is_hang)
-    for same_kind in group_calls(exchanges, lambda call: _kind(run, call, group)).values():
+    for same_kind in group_by(exchanges, lambda call: _kind(run, call, group)).values():
         if not _is_routine(run, same_kind, server):
             inputs += _last_of_kind(run, same_kind, period)
     if not any(run.values_in(call) for call in inputs):

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from itertools import pairwise
 
 from labs.story.abbreviate_messages import is_count
-from labs.story.call_lists import first_of, group_calls, last_of, last_of_each, without_none
+from labs.story.call_lists import first_of, group_by, last_of, last_of_each, without_none
 from labs.story.call_outcomes import Call
 from labs.story.hang_evidence import repeats_until_end
 from labs.story.relevance import numbers_named
@@ -134,7 +134,7 @@ def _abandoned_requests(run: TraceIndex, ongoing: Sequence[Call]) -> list[Call]:
     refusing = {call.dst_group for call in ongoing if call.reply and not run.is_lookup(call)}
     incoming = [call for call in run.between_servers if call.dst_group in refusing and call.crosses_groups]
     requests = [call for call in incoming if not run.is_agreement(call) and not run.is_lookup(call)]
-    by_request = group_calls(requests, lambda call: (call.dst_group, call.method, repr(call.request.body)))
+    by_request = group_by(requests, lambda call: (call.dst_group, call.method, repr(call.request.body)))
     abandoned = [tries[-1] for tries in by_request.values() if all(call.lost == "request" for call in tries)]
     return last_of_each(abandoned, lambda call: call.dst_group)
 

@@ -20,7 +20,7 @@ from msgspec.structs import replace
 from common.protocol import DoneUpTo, Min
 from labs.story.abbreviate_messages import parts_of
 from labs.story.agreement_methods import agreement_methods
-from labs.story.call_lists import first_of, group_calls, last_of
+from labs.story.call_lists import first_of, group_by, last_of
 from labs.story.call_outcomes import LATE_THRESHOLD_SECONDS, Call, calls_of
 from labs.story.disputed_values import written_by
 from labs.story.failure_focus import Focus
@@ -232,7 +232,7 @@ class TraceIndex:
 
     @cached_property
     def _by_identity(self) -> dict[Hashable, list[Call]]:
-        return group_calls(self.by_id.values(), lambda call: call.identity)
+        return group_by(self.by_id.values(), lambda call: call.identity)
 
     def equal_to(self, call: Call) -> list[Call]:
         """Return all calls with the same caller and the same request as this one."""

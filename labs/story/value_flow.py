@@ -18,7 +18,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from labs.story.answer_origin import origin_of_wrong_answer
-from labs.story.call_lists import attempts, first_and_last, first_of, group_calls, last_of, without_none
+from labs.story.call_lists import attempts, first_and_last, first_of, group_by, last_of, without_none
 from labs.story.call_outcomes import Call
 from labs.story.consensus_rounds import deciding_rounds, last_value_sent_to
 from labs.story.log_entries import competing_proposal, entries_of_changes, log_entries
@@ -151,7 +151,7 @@ def _hops(run: TraceIndex, carriers: Sequence[Call], topic: Topic) -> list[list[
     """Return the hops with this topic, in the order in which they were first used."""
     of_servers = [call for call in carriers if call.src in run.servers and run.topic(call) == topic]
     passed_on = [call for call in of_servers if call.crosses_groups and not run.is_agreement(call)]
-    return list(group_calls(passed_on, lambda call: (call.src_group, call.dst_group, call.method)).values())
+    return list(group_by(passed_on, lambda call: (call.src_group, call.dst_group, call.method)).values())
 
 
 def _forwards(run: TraceIndex, carriers: Sequence[Call]) -> list[Call]:

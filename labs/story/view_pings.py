@@ -1,15 +1,15 @@
 """Evidence of a wrong view: the Pings from which the view service has computed it.
 
 A view service knows only which servers ping it, and with which view number. So the story has the last Ping of each
-server before the view in dispute first appeared in a reply, each different Ping since then, and the last restart.
-The Pings may come from real servers, or from the test, which plays them.
+server before the view in dispute first appeared in a reply, the Ping with that reply, each different Ping since then,
+and the last restart. The Pings may come from real servers, or from the test, which plays them.
 """
 
 from collections.abc import Sequence
 from itertools import groupby
 from typing import Final
 
-from labs.story.call_lists import group_calls, in_order, last_of_each, without_none
+from labs.story.call_lists import group_by, in_order, last_of_each, without_none
 from labs.story.call_outcomes import Call
 from labs.story.relevance import numbers_named
 from labs.story.trace_index import TraceIndex
@@ -27,7 +27,8 @@ def pings_around_view(run: TraceIndex) -> list[Call]:
     appeared_at = _first_appearance(run, calls)
     before = _last_of_each_server([call for call in pings if call.sent_at < appeared_at])
     since = _different_pings([call for call in pings if call.sent_at >= appeared_at])
-    return [*before, *since, *without_none(_last_played_restart(pings))]
+    first = [call for call in pings if call.sent_at == appeared_at]
+    return [*before, *first, *since, *without_none(_last_played_restart(pings))]
 
 
 def _first_appearance(run: TraceIndex, calls: Sequence[Call]) -> int:
@@ -59,7 +60,7 @@ def _different_pings(pings: Sequence[Call]) -> list[Call]:
           vs-1 answers the test's GetView() with View(2, "pb-1", "pb-2")
     """
     different = []
-    for of_server in group_calls(pings, lambda call: call.speaker).values():
+    for of_server in group_by(pings, lambda call: call.speaker).values():
         for _, equal in groupby(of_server, key=lambda call: call.identity):
             *_, last = equal
             different.append(last)

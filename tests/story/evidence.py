@@ -55,7 +55,8 @@ def check_lines(story, events):
         elif late_answer := re.search(f"answered only at {TIME}$", line.text):
             assert late_answer[1] in times_of([each for each in later if each.id == event.id], "answer"), line
         else:
-            {"fault": _fault, "death": _fault, "failure": _failure}.get(line.kind, _other)(line, event, events)
+            checks = {"fault": _fault, "death": _fault, "loss": _losses, "failure": _failure}
+            checks.get(line.kind, _other)(line, event, events)
     _check_order(story, events)
     _check_held(story, events, calls)
 
@@ -103,14 +104,16 @@ def _held_messages(line, events, calls):
 
 def _check_order(story, events):
     """A single slow request has a line of its own for its arrival if the story tells something else before that."""
-    told = [line.event for line in story.lines if events[line.event].kind != "cut" and line.text not in line.needed]
+    of_links = [line for line in story.lines if events[line.event].kind == "cut" or line.kind == "loss"]
+    told = [line.event for line in story.lines if line not in of_links and line.text not in line.needed]
     sent = {event.id: (index, event) for index, event in enumerate(events) if event.kind == "request"}
     arrived = {event.id: (index, event) for index, event in reversed([*enumerate(events)]) if event.kind == "arrive"}
     late = {call for line in story.lines if line.fate == "late" for call in line.calls}
     for line in (line for line in story.lines if line.kind == "message" and " times until " not in line.text):
         for call in {*line.calls} & arrived.keys() - late:
             (began, request), (ended, arrival) = sent[call], arrived[call]
-            is_passed = any(began < index < ended and events[index].id not in line.calls for index in told)
+            between = [events[index] for index in told if began < index < ended and events[index].id not in line.calls]
+            is_passed = any((each.src, each.body) != (request.src, request.body) for each in between)
             has_its_time = FOR_A_VALUE.search(line.text) and f"arrives at {arrival.t:.4f} s" in line.text
             assert arrival.t <= request.t + 0.003 or not is_passed or has_its_time, line
 
@@ -129,6 +132,9 @@ def _message(line, event, events, calls, later):
     claims = {r"[→:] (lost|dropped)": "lose request", "reply is lost": "lose reply", "gives up|gave up": "fail"}
     for claim, kind in claims.items():
         assert not re.search(claim, words) or kind in kinds, line
+    if left_out := re.search(r"\((\d+) earlier not shown\)", words):
+        earlier = [each for each in events[: line.event] if (each.kind, each.src) == ("request", line.src)]
+        assert int(left_out[1]) <= sum(each.dst in line.dst for each in earlier), line
     if "held back" in words:
         notes = [each for each in events if each.data.call in line.calls or each.info.state.endswith(" held")]
         assert (
@@ -137,14 +143,11 @@ def _message(line, event, events, calls, later):
         assert notes, line
     if re.search(r"[→:] no reply(;|$)", words) and len(line.calls) == 1:
         assert "reply" not in kinds or "fail" in kinds, line
-    of_links = [each for each in events if each.src in callers and each.dst in callees]
     moments = {
         "arrives (?:again )?at": times_of(own, "arrive", "return" if "held back" in words else "arrive"),
         "but only at": times_of(own, "reply"),
         "back at": times_of(own, "return"),
         "of": times_of(own, "request") | _times_of_broadcast(own[0], events),
-        "no link (?:since|from)": times_of(of_links, "cut"),
-        "s to": times_of(of_links, "join"),
     }
     for claim, times in moments.items():
         assert {*re.findall(f" {claim} {TIME}", words)} <= times, line
@@ -193,7 +196,56 @@ def _counts(line, event, calls):
     assert f"{max(ends):.4f}" == claim[4], line
 
 
+def links_in(text):
+    """Expand each list of links in a line, such as `a and b → c; d ↔ e`."""
+    links = set()
+    for part in re.split("[:;] ", text):
+        if found := re.fullmatch(r"([^(]+) ([↔→]) (.+)", part):
+            one_way = {(src, dst) for src in names_in(found[1]) for dst in names_in(found[3])}
+            links |= one_way | ({link[::-1] for link in one_way} if found[2] == "↔" else set())
+    return links
+
+
+def _cuts(line, event, events):
+    """Each link is cut as long as the line says. If the line counts cuts, they all lie in its period."""
+    changes = [each for each in events[:-1] if each.kind in ("cut", "join")]
+    if several := re.match(rf"\d+ cuts until {TIME}", line.text):
+        during = [each for each in changes if event.t <= each.t and round(each.t, 4) <= float(several[1])]
+        for kind in ("cut", "join"):
+            assert links_in(line.text) <= {each.target for each in during if each.kind == kind}, line
+        return
+    before = [each for each in events[: line.event + 1] if each.kind == "cut" and each.t >= event.t - 0.1]
+    for part in re.split("; (?=cut)", line.text):
+        until = re.match(f"cut until {TIME}", part)
+        for link in links_in(part):
+            assert link in {each.target for each in before}, line
+            cut = [each for each in before if each.target == link][-1]
+            place = next(place for place, each in enumerate(changes) if each is cut)
+            ends = [each.t for each in changes[place:] if (each.kind, each.target) == ("join", link)]
+            assert ends[:1] == ([pytest.approx(float(until[1]), abs=0.1)] if until else []), line
+
+
+def _losses(line, event, events):
+    """Count the lost messages or the refused Dials again."""
+    links = links_in(line.text.partition(": ")[0])
+    if event.subkind == "refused dial":
+        own = [each for each in events[line.event :] if each.subkind == event.subkind and each.data.link in links]
+        own = [each for each in own if each.data.reason == event.data.reason]
+        assert len(own) == 1 or f"Dial, {len(own)} times" in line.text, line
+        assert ("no link" in line.text) == (event.data.reason == "no link"), line
+    else:
+        own = [each for each in events if each.kind.startswith("lose") and each.id in line.calls]
+        assert {(each.src, each.dst) for each in own} == links, line
+        for kind, word in {"lose request": "request", "lose reply": "repl"}.items():
+            claimed = re.findall(rf"(\d+) {word}", line.text.partition(": ")[2])
+            assert sum(map(int, claimed)) == sum(each.kind == kind for each in own), line
+    assert re.findall(f"until {TIME}", line.text) in ([], [f"{own[-1].t:.4f}"]), line
+
+
 def _fault(line, event, events):
+    if event.kind == "cut":
+        _cuts(line, event, events)
+        return
     end = re.search(f"(?:until|restarted at) {TIME}", line.text)
     later = [each for each in events[line.event + 1 :] if (each.src, each.dst) == (event.src, event.dst)]
     ends = [each for each in later if each.exact_kind in event.info.ended_by and each is not events[-1]]
@@ -201,13 +253,6 @@ def _fault(line, event, events):
         assert end[1] == f"{ends[0].t:.4f}", line
     else:
         assert bool(ends) == ("and restarted" in line.text), line
-    if event.kind == "cut":
-        state = {(each.src, each.dst): each.kind for each in events[: line.event + 1] if each.kind in ("cut", "join")}
-        for sources, arrow, targets in re.findall(r"[:;] (.+?) ([↔→]) ([^;]+)", line.text):
-            links = [(src, dst) for src in names_in(sources) for dst in names_in(targets)]
-            links += [link[::-1] for link in links] if arrow == "↔" else []
-            assert all(state.get(link) == "cut" for link in links), line
-        return
     assert {"kill": "killed", "pause": "paused"}.get(event.kind, event.text) in line.text, line
     for name in line.dst:
         assert any((each.kind, each.src) == (event.kind, name) and abs(each.t - event.t) < 0.1 for each in events), line

@@ -5,6 +5,7 @@ from typing import Any
 from labs.story import build_story
 from labs.story.lines import rows_of
 from labs.traces.events import Event, Header
+from tests.story.completeness import check_faults, check_rows
 from tests.story.evidence import check_lines
 
 HEADER = Header(world="sim", package="lab1_pbservice")
@@ -49,6 +50,9 @@ class Run:
         self.trace = events
         story = build_story.story_of(header, events)
         check_lines(story, events)
+        check_rows(story)
+        check_faults(story, events)
+        self.rows = rows_of(story.lines, 78)
         self.heading = story.heading
         return "\n".join(rows_of(story.lines, 500))
 

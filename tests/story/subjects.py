@@ -6,8 +6,9 @@ import msgspec
 
 from labs.course import inherited_course
 from labs.story import build_story
-from labs.story.lines import rows_of
+from labs.story.lines import texts_of
 from labs.traces import events
+from tests.story.completeness import COLUMNS, check_differences, check_faults, check_rows
 from tests.story.evidence import check_lines
 from tests.story.reasons import check_reasons
 
@@ -20,14 +21,20 @@ def check_story(header, trace):
 
 
 def text_of(story):
-    """Return the heading and the lines. They are not wrapped, so that a diff has one row for each changed event."""
-    return "\n".join([story.heading, *rows_of(story.lines, columns=1000)])
+    """Return the story in the words of a terminal. It is not wrapped, so that a diff has one row for each event."""
+    rows = [story.heading]
+    for line, text in zip(story.lines, texts_of(story.lines, COLUMNS), strict=True):
+        rows += [f"{line.time:.4f}  {text}", *(f"        ^ {remark}" for remark in line.remarks)]
+    return "\n".join(rows)
 
 
 def check_against_trace(story, trace):
     verdict = msgspec.convert(trace[-1].body, events.RunVerdict)
     subject, text = verdict.subject, "\n".join(line.text for line in story.lines)
     check_lines(story, trace)
+    check_rows(story)
+    check_differences(story, trace)
+    check_faults(story, trace)
     check_reasons(trace)
     if not story.lines:
         assert not subject.asked

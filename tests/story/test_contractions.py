@@ -2,7 +2,7 @@
 
 import pytest
 
-from labs.story.contractions import contracted
+from labs.story.lines import Line, texts_of
 
 OLD, NEW = 'Write(client=7, key="a", value="old")', 'Write(client=7, key="a", value="new")'
 
@@ -14,7 +14,7 @@ OLD, NEW = 'Write(client=7, key="a", value="old")', 'Write(client=7, key="a", va
         ([OLD, f"Forward(viewnum=2, writes=[{OLD}])"], "Forward(viewnum=2, writes=[Write(as above)])"),
         ([f"Forward({OLD})", OLD], "Write(as above)"),
         ([OLD, NEW, OLD], OLD),
-        ([OLD, f"{NEW[:-4]}…", OLD], OLD),
+        ([OLD, f"{'x' * 100} {NEW} {'x' * 100}", OLD], OLD),
         (['Read(key="a")'] * 2, 'Read(key="a")'),
         (['Found(config=Config(num=1)) → Value(value="")'], 'Found(Config(num=1)) → Value("")'),
         (["Decision(n=1, old=Config(num=1))"], "Decision(n=1, old=Config(num=1))"),
@@ -23,4 +23,4 @@ OLD, NEW = 'Write(client=7, key="a", value="old")', 'Write(client=7, key="a", va
     ],
 )
 def test_a_repetition_is_left_out(texts, last):
-    assert list(contracted(texts))[-1] == last
+    assert texts_of([Line(0, text) for text in texts], 78)[-1] == last

@@ -70,7 +70,9 @@ def test_a_call_on_a_cut_link_dates_the_cut():
     run.events = [each for each in run.events if each.kind != "lose request"]
     failure = Event(1.004, "fail", "pb-1", "pb-2", 2, "Forward", data=EventData(reason="no link"))
     run.events += [Event(0.5, "cut", "pb-1", "pb-2"), failure]
-    assert 'Forward("a", "new") → no link since 0.5000 s' in run.told(STALE, 3.1)
+    told = run.told(STALE, 3.1)
+    assert told.startswith("0.5000  cut: pb-1 → pb-2\n")
+    assert 'Forward("a", "new") → no link\n' in told
 
 
 def test_real_processes_show_the_cuts_because_the_calls_leave_no_events():
@@ -220,14 +222,15 @@ def test_each_late_copy_is_told_because_the_last_may_be_harmless():
     assert run.told(STALE, 3.1).count("arrives at pb-2 again") == 2
 
 
-def test_a_wrong_computation_shows_only_its_input_and_output():
+def test_a_wrong_computation_shows_only_its_input_its_output_and_the_faults():
     run = Run("sm-0", "sm-1")
     for t, method in ((1.0, "Before"), (2.0, "Change"), (3.0, "After")):
         run.message(t, HARNESS, "sm-0", method, [])
         run.message(t, "sm-0", "sm-1", "Accept", [], -1)
     restart(run, 2.5, "sm-0")
     told = run.told("uneven", 4.0, subject={"requests": [5, 1, 3], "is_computation": True}, symptom="wrong")
-    assert all(method in row for method, row in zip(("Before", "Change", "After"), told.splitlines(), strict=True))
+    rows = "Before", "Accept, 3 requests lost", "Change", "sm-0: killed and restarted", "After"
+    assert all(part in row for part, row in zip(rows, told.splitlines(), strict=True))
 
 
 def test_wrong_data_is_followed_back_to_the_transfer_that_was_lost():
@@ -347,7 +350,7 @@ def test_a_call_on_a_cut_link_says_when_the_link_returned():
     run.message(0.5, "pb-1", "pb-2", "Transfer", [2], -1)
     run.events[-1].kind = "fail"
     run.message(1.1, "ck-1", "pb-2", "Read", ["a"], reply=REFUSAL)
-    assert "Transfer(2) → no link from 0.2000 s to 0.7000 s" in hang(run)
+    assert "cut until 0.7000 s: pb-1 → pb-2\n 0.5000  pb-1 → pb-2: Transfer(2) → no link\n" in hang(run)
 
 
 def test_a_hang_shows_the_earlier_step_of_the_move_at_the_end_of_the_chain():

@@ -43,11 +43,11 @@ def test_the_messages_with_one_value_share_a_line_without_ballots(offer, tell):
     assert LINE in missed_decision(offer, tell).told(STALE, 3.1)
 
 
-def test_a_question_whose_reply_has_the_value_is_in_its_line():
+def test_a_question_says_whether_its_reply_has_the_value():
     run = missed_decision()
     run.message(2.0, "kv-2", "kv-0", "Ask", [{"Seq": 4}], -1)
     run.message(2.0, "kv-2", "kv-1", "Ask", [{"Seq": 4}], reply={"OK": True, "V": PUT})
-    assert 'at 2.0000 s, kv-2: Ask → kv-1: {"OK":true} with this value; kv-0: lost\n' in run.told(STALE, 3.1)
+    assert '→ kv-1: {"OK":true} with this value; kv-0: lost\n' in run.told(STALE, 3.1)
 
 
 def test_the_diagram_has_one_row_for_the_value_whose_arrow_is_the_first_request():
@@ -107,7 +107,7 @@ def test_the_shared_line_has_the_time_of_a_late_arrival():
     for event in run.events:
         if (event.method, event.dst) == ("Offer", "kv-2") and event.kind != "request":
             event.t += 0.01
-    assert 'kv-2: {"OK":true}, the request arrives at 1.0130 s;' in run.told(STALE, 3.1)
+    assert 'kv-2: {"OK":true}, the request arrives at 1.0130 s' in run.told(STALE, 3.1)
 
 
 def test_a_late_arrival_gets_no_second_line_if_another_line_overtakes_it():

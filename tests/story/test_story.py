@@ -21,7 +21,7 @@ from tests.story.runs import HEADER, REAL, STALE, Run, lost_write
     [
         ([False, 7, -1, None], "PrepareReply(false, …)"),
         ([7, 3, "new", True], 'PrepareReply(…, "new", true)'),
-        (["Reject", 7], 'PrepareReply("Reject", …)'),
+        (["Reject", 700], 'PrepareReply("Reject", …)'),
     ],
 )
 def test_a_shortened_reply_shows_whether_the_server_said_yes(fields: list[Any], shown: str) -> None:
@@ -255,7 +255,7 @@ def test_the_story_leaves_out_another_cluster():
         run.message(t, f"{group}-0", f"{group}-1", "Accept", ["x"])
         run.events += [Event(t + 0.5, "cut", f"{group}-0", f"{group}-1"), Event(t + 0.6, "kill", f"{group}-0")]
     told = run.told("it failed", 2.0, subject={"servers": ["px-1"], "values": ["x"]}, symptom="wrong")
-    assert told.count("px-0") == 2
+    assert told.count("px-0") == 3
     assert "py" not in told
 
 
