@@ -52,7 +52,7 @@ def about(
 
     For a wrong Get, the harness finds the writes that it contradicts. Set `is_computation` if `answers` are the input
     and output of a wrong computation, such as a Query, a Join and a Query with uneven shares. The story then shows
-    only these, the test's changes between them, and the messages that the test has held back.
+    only these, the test's changes between them, the faults, and the messages that the test has held back.
 
     Pass the `rules` that this check enforces, as in "A11 A12". A failure then names these rules instead of the test's.
     If there is only one, the failure quotes it.

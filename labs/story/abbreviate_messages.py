@@ -14,7 +14,7 @@ OMITTED: Final = {"hex": ""}
 """Put this in place of a value to show it as "…". It has the form of encoded data, which is shown that way."""
 MAX_DIFFERING_FIELDS: Final = 2
 """Two messages of one type are similar if they differ in at most this many fields, or in at most half of them."""
-VERB_FIELDS: Final = ("op", "kind", "type", "ok", "err", "error", "success", "status")
+VERB_FIELDS: Final = ("op", "kind", "type", "err", "error", "status")
 """The usual names of the fields that say what a request is, and whether it has succeeded."""
 MIN_RANDOM_ID: Final = 10**11
 """A number of this size or more is taken to be a random id, and not a counter."""
@@ -40,6 +40,8 @@ class Detail(NamedTuple):
     """Whether a line uses fewer words for delays and repeats, and omits the end of a hold that nothing overtakes."""
     has_numbers: bool = True
     """Whether a record keeps its numbers, words and inner records, even if nothing else makes them matter."""
+    has_values: bool = True
+    """Whether a message shows where it has the key and the values in dispute. Its differences always stay."""
     rivals: tuple[str, ...] = ()
     """The values that the failure is about. A long text shows where it differs from them."""
 
@@ -58,6 +60,7 @@ DETAILS: Final = (
     Detail(0.3, 0.5, 20, is_terse=True, has_numbers=False),
     Detail(0.15, 0.3, 20, is_terse=True, has_numbers=False),
     Detail(0, 0, 14, is_terse=True, has_numbers=False),
+    Detail(0, 0, 14, is_terse=True, has_numbers=False, has_values=False),
 )
 """A line is written with each of these. The terminal shows the first version that fits."""
 
@@ -114,8 +117,6 @@ def shortened(
             break
         kept[key] = part
         room -= len(part) + len(", ")
-    if not detail.has_numbers and isinstance(value, list) and len(kept) == 1 and isinstance(parts[min(kept)], list):
-        return kept[min(kept)]  # instead of […, […, [x]]]
     short = opening + ", ".join(_with_gaps(parts, kept)) + closing
     return short if is_ambiguous or len(short) < len(text) else text
 
@@ -161,7 +162,7 @@ def _needed(value: Any, wanted: Sequence[str], others: Sequence[Any], detail: De
 def _is_always_kept(key: Any, part: Any, detail: Detail) -> bool:
     if detail.has_numbers:
         return is_status(part) or isinstance(part, NamedMessage)
-    return is_status(part) and str(key).lower() in VERB_FIELDS
+    return isinstance(part, bool) or (is_status(part) and str(key).lower() in VERB_FIELDS)
 
 
 def _telling_differences(value: Any, other: Any, needed: Collection[Any]) -> list[Any]:

@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 from labs.cluster.log_warnings import without_warnings
 from labs.course import Course
 from labs.story import conflicting_answers, fault_evidence, fault_lines, held_messages
-from labs.story.call_lists import without_none
+from labs.story.call_lists import first_and_last, without_none
 from labs.story.call_narrator import call_lines
 from labs.story.call_outcomes import Call
 from labs.story.failure_focus import focus_of, verdict_in
@@ -97,7 +97,7 @@ def story_of(header: Header, events: Sequence[Event], course: Course | None = No
         lines += fault_evidence.program_lines(run)
     lines.sort(key=lambda line: (line.event, line.time))
     if lines or focus.asked is not None:  # "the test fails" alone is no story
-        lines.append(last)
+        lines.append(conflicting_answers.with_writes_left_out(run, last, lines))
     unmarked = sum(not fault.is_needed for fault in verdict.faults)
     return Story(last.time, lines, focus.subject, header.complete, unmarked)
 
@@ -127,7 +127,7 @@ def _with_calls(
         *conflicting_answers.changes_between_answers(run, shown),
     ]
     all_series = [*series, *([call] for call in few)]
-    participants = fault_lines.participants_of(run, [each[0] for each in all_series], [*lines, last])
+    participants = fault_lines.participants_of(run, [call for each in all_series for call in first_and_last(each)], [*lines, last])
     lines += fault_lines.process_lines(run, participants)
     lines += call_lines(run, all_series, [*lines, last], ongoing)
     told = {call.request.id for call in shown}.union(*(line.calls for line in lines))

@@ -56,7 +56,7 @@ def _broadcast_lines(
     run: TraceIndex, narrators: Sequence["_Narrator"], calls: Sequence[Call], value: ValueCalls | None = None
 ) -> list[Line]:
     """Return the line of equal requests. If their outcomes do not fit into one line, each gets its own."""
-    line = with_shorter([narrator.sending(calls, value) for narrator in narrators])
+    line = with_shorter([narrator.sending(calls, value) for narrator in narrators if narrator.detail.has_values])
     if _fits(run, line):
         return [line]
     parts = narrators[-1].by_outcome(calls).values()
@@ -78,7 +78,7 @@ def _value_lines(
 
 def _fits(run: TraceIndex, line: Line) -> bool:
     shortest = (line.text, *line.shorter)[-1]
-    return fits(Contractor().contracted(printable_line(shortest)), len(f"{run.events[-1].t:.4f}"))
+    return fits(Contractor().versions(printable_line(shortest))[-1], len(f"{run.events[-1].t:.4f}"))
 
 
 class _Narrator:
@@ -128,7 +128,7 @@ class _Narrator:
         count = self._left_out.before(calls, only_equal=value is not None)
         if not count:
             return line
-        note = f" ({count} earlier not shown)" if self.detail.request_share == 1 else f" (+{count} earlier)"
+        note = f" ({count} earlier not shown)"
         return line._replace(text=line.text + note, label=line.label + note)
 
     def by_outcome(self, calls: Sequence[Call]) -> dict[str, list[Call]]:

@@ -56,6 +56,28 @@ def changes_between_answers(run: TraceIndex, shown: Collection[Call]) -> list[Li
     return lines
 
 
+def with_writes_left_out(run: TraceIndex, last: Line, lines: Sequence[Line]) -> Line:
+    """Add to the `last` line how many writes of its key have begun since the compared ones, and are in no line.
+
+    Example:
+          ck-1 → pb-1: Append("k", "b") → Done()
+        - ck-1 gets "a" from pb-1 for Get("k")
+        + ck-1 gets "a" from pb-1 for Get("k") (1 earlier write not shown)
+    """
+    compared, asked = run.focus.compared, run.focus.asked
+    if asked is None or not run.subject.key or not compared or not all(map(run.is_a_change, compared)):
+        return last  # after a read, `changes_between_answers` has the writes
+    told = {number for line in lines for number in line.calls}
+    shown = {call for call in run.calls if call.request.id in told}
+    later = [at for at in range(max(compared) + 1, asked) if at not in run.episode and _changes_the_subject(run, at)]
+    count = sum(not _is_shown(run, at, shown) for at in later)
+    if not count:
+        return last
+    note = f" ({count} earlier {'write' if count == 1 else 'writes'} not shown)"
+    shorter = tuple(text + note for text in last.shorter)
+    return last._replace(text=last.text + note, label=last.label and last.label + note, shorter=shorter)
+
+
 def _is_shown(run: TraceIndex, began: int, shown: Collection[Call]) -> bool:
     """Whether the test's request at index `began` is among these calls, or a clerk's try for it."""
     event = run.events[began]

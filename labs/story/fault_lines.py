@@ -1,12 +1,14 @@
 """The lines of faults. A story has every fault that touches one of its processes, up to the failure.
 
-A fault of a link touches the caller. It also touches the called server, unless the caller is a clerk.
+A fault of a link between servers touches both of them. A fault of a clerk's link touches only the clerk, and only until
+its last line: a clerk does nothing for others.
 
 A run may have hundreds of faults, so repeats share a line, which counts them:
 
 * the faults of one kind that hit a server between two of its lines;
 * the cuts that begin and end between two lines;
-* the messages that the members of a group lose, and their refused Dials.
+* the messages that the members of a group lose;
+* the refused Dials of a process.
 
 A pause, a cut or a loss that is over before the story begins has no line. A kill or a fault of a disk has one, because
 the server may still lack what it has lost.
@@ -37,10 +39,14 @@ class Participants(NamedTuple):
     begin: int
     """The index of the story's first event."""
 
-    def is_touched_by(self, link: Link, servers: Collection[str]) -> bool:
-        """Whether a fault of this link touches the story. `servers` are those of its cluster."""
+    def is_touched_by(self, link: Link, at: int, servers: Collection[str]) -> bool:
+        """Whether a fault of this link at the index `at` touches the story. `servers` are those of its cluster."""
         caller, called = link
-        return called in servers and (caller in self.appearances or (caller in servers and called in self.appearances))
+        if called not in servers:
+            return False
+        if caller in servers:
+            return caller in self.appearances or called in self.appearances
+        return any(at < appearance for appearance in self.appearances.get(caller, ()))
 
     def outlasts_begin(self, span: StateSpan) -> bool:
         """Whether a fault is still in force when the story begins, or comes later."""
@@ -162,7 +168,7 @@ def cut_lines(run: TraceIndex, story: Participants, lines: Sequence[Line]) -> li
     """
     places = sorted(line.event for line in lines)
     cuts = [span for span in run.spans if span.state == "cut" and story.outlasts_begin(span)]
-    cuts = [cut for cut in cuts if story.is_touched_by(_link(cut), run.servers) and _has_duration(run, cut)]
+    cuts = [cut for cut in cuts if story.is_touched_by(_link(cut), cut.begin, run.servers) and _has_duration(run, cut)]
     lasting: list[list[StateSpan]] = []
     passing: dict[int, list[StateSpan]] = {}
     for change in _made_together(run, cuts, places):
@@ -235,7 +241,7 @@ def _ways_to_name(links: Sequence[Link]) -> list[str]:
 
 
 def loss_lines(run: TraceIndex, story: Participants, told: Collection[int]) -> list[Line]:
-    """Count the lost messages and the refused Dials of each group. `told` are the ids of the calls that have a line.
+    """Count the lost messages and the refused Dials. `told` are the ids of the calls that have a line.
 
     Example:
         + pb-1 → pb-2: Forward, 3 replies lost until 0.9000 s
@@ -246,10 +252,17 @@ def loss_lines(run: TraceIndex, story: Participants, told: Collection[int]) -> l
     for at in range(story.begin, len(run.events)):
         event = run.events[at]
         is_untold_loss = event.kind in ("lose request", "lose reply") and event.id not in told
-        if (is_untold_loss or event.subkind == "refused dial") and story.is_touched_by(_link_of(event), run.servers):
+        is_wanted = is_untold_loss or event.subkind == "refused dial"
+        if is_wanted and story.is_touched_by(_link_of(event), at, run.servers):
             found.append(at)
-    groups = group_by(found, lambda at: (stem(run.events[at].src), run.events[at].subkind, run.events[at].data.reason))
+    groups = group_by(found, lambda at: _kind_of_loss(story, run.events[at]))
     return [_loss_line(run, story, indexes) for indexes in groups.values()]
+
+
+def _kind_of_loss(story: Participants, event: Event) -> Hashable:
+    """Return a value that is the same for the events of one line. A Dial stands for a call, so its caller matters."""
+    has_own_line = event.subkind == "refused dial" and event.src in story.appearances
+    return event.src if has_own_line else stem(event.src), event.subkind, event.data.reason
 
 
 def _link_of(event: Event) -> Link:

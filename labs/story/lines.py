@@ -84,20 +84,24 @@ def texts_of(lines: Sequence[Line], columns: int) -> list[str]:
     texts = []
     for line in lines:
         for version in map(printable_line, (line.text, *line.shorter)):
-            text = contractor.contracted(version)
+            text = min(contractor.versions(version), key=lambda each: _count_rows(each, width, columns))
             if fits(text, width, columns):
                 contractor.remember(version)
                 break
         else:
-            text = _cut_to_fit(text, width, columns)
+            text = _cut_to_fit(contractor.versions(version)[-1], width, columns)
             contractor = Contractor()  # the cut may hide a record that is now the latest of its type
         texts.append(text)
     return texts
 
 
+def _count_rows(text: str, width_of_time: int, columns: int) -> int:
+    return len(_wrapped(" " * width_of_time, text, columns))
+
+
 def fits(text: str, width_of_time: int, columns: int = USUAL_COLUMNS) -> bool:
     """Whether a text fits into `MAX_ROWS` rows after its time."""
-    return len(text) <= MAX_ROWS * columns and len(_wrapped(" " * width_of_time, text, columns)) <= MAX_ROWS
+    return _count_rows(text, width_of_time, columns) <= MAX_ROWS
 
 
 def _cut_to_fit(text: str, width_of_time: int, columns: int) -> str:

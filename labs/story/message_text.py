@@ -54,7 +54,7 @@ def part_text(
     for number, _ in configurations(value):
         wanted += [f"(num={number}, shards", f"(Num={number}, Shards", f'"Num":{number},"Shards"']
     known = message.src if message.kind == "request" else None
-    text = shortened(value, max_length, wanted, others, known, detail)
+    text = shortened(value, max_length, wanted if detail.has_values else (), others, known, detail)
     hidden = [each for each in disputed if _beginning(each, detail) not in text]  # in encoded data, for example
     return f"{text} with {shortened(hidden[0], max_length, detail=detail)}" if len(hidden) == 1 else text
 

@@ -1,12 +1,12 @@
 """Evidence of a wrong view: the Pings from which the view service has computed it.
 
 A view service knows only which servers ping it, and with which view number. So the story has the last Ping of each
-server before the view in dispute first appeared in a reply, the Ping with that reply, each different Ping since then,
-and the last restart. The Pings may come from real servers, or from the test, which plays them.
+server before the view in dispute first appeared in a reply, each different Ping since then, and the last restart.
+The Pings may come from real servers, or from the test, which plays them.
 """
 
 from collections.abc import Sequence
-from itertools import groupby
+from itertools import groupby, pairwise
 from typing import Final
 
 from labs.story.call_lists import group_by, in_order, last_of_each, without_none
@@ -27,8 +27,8 @@ def pings_around_view(run: TraceIndex) -> list[Call]:
     appeared_at = _first_appearance(run, calls)
     before = _last_of_each_server([call for call in pings if call.sent_at < appeared_at])
     since = _different_pings([call for call in pings if call.sent_at >= appeared_at])
-    first = [call for call in pings if call.sent_at == appeared_at]
-    return [*before, *first, *since, *without_none(_last_played_restart(pings))]
+    chosen = [*before, *since]
+    return [*chosen, *_answered_otherwise(pings, chosen), *without_none(_last_played_restart(pings))]
 
 
 def _first_appearance(run: TraceIndex, calls: Sequence[Call]) -> int:
@@ -65,6 +65,22 @@ def _different_pings(pings: Sequence[Call]) -> list[Call]:
             *_, last = equal
             different.append(last)
     return in_order(different)[-MAX_PINGS:]
+
+
+def _answered_otherwise(pings: Sequence[Call], chosen: Sequence[Call]) -> list[Call]:
+    """Return each Ping that a `chosen` one repeats, if it got another reply. The request alone does not explain that.
+
+    Example:
+        + the test → vs-1: Ping("pb-1", 0) → View(1, "pb-1", "")
+          the test → vs-1: Ping("pb-1", 0) → View(1, "", "")
+    """
+    found = []
+    for of_server in group_by(pings, lambda call: call.speaker).values():
+        for earlier, later in pairwise(of_server):
+            is_repeated = later in chosen and later.identity == earlier.identity
+            if is_repeated and earlier.reply and later.reply and earlier.reply.body != later.reply.body:
+                found.append(earlier)
+    return found
 
 
 def _last_played_restart(pings: Sequence[Call]) -> Call | None:

@@ -50,17 +50,19 @@ def check_faults(story, trace):
     processes = {name for line in others for name in (line.src, *line.dst)} - {"", HARNESS}
     servers = {event.src for event in events if event.kind == "start" and not event.text.endswith("clerk")}
 
-    def concerns(src, dst):
-        return dst in servers and (src in processes or (src in servers and dst in processes))
+    def concerns(src, dst, at):
+        if src in servers:
+            return dst in servers and {src, dst} & processes
+        return dst in servers and any(at < line.event and src in (line.src, *line.dst) for line in others)
 
     for name in processes:
         _check_kills(story, events, name, name in servers)
     for at, event in enumerate(events):
-        if event.kind == "cut" and concerns(event.src, event.dst):
+        if event.kind == "cut" and concerns(event.src, event.dst, at):
             _check_cut(story, events, at, others)
-        elif event.kind == "lose reply" and at > others[0].event and concerns(event.src, event.dst):
+        elif event.kind == "lose reply" and at > others[0].event and concerns(event.src, event.dst, at):
             assert any(_has_lost_reply(line, event) for line in story.lines), event
-        elif event.subkind == "refused dial" and at > others[0].event and concerns(*event.data.link):
+        elif event.subkind == "refused dial" and at > others[0].event and concerns(*event.data.link, at):
             dials = [line for line in story.lines if line.kind == "loss" and ": Dial" in line.text]
             assert any(line.event <= at and event.data.link in links_in(line.text) for line in dials), event
 

@@ -42,6 +42,14 @@ def test_each_restart_of_a_clerk_stands_between_its_requests():
     ]
 
 
+def test_the_wrong_answer_counts_the_writes_that_are_not_shown():
+    run = lost_write(None)
+    run.operation(3, 1.5, "ck-1", "append", "a", "more", None)
+    run.operation(4, 1.6, "ck-1", "append", "z", "other", None)
+    subject = {"asked": "ck-2", "key": "a", "values": ["new"], "operations": [2, 1]}
+    assert run.told(STALE, 3.1, subject=subject).endswith('for Get("a") (1 earlier write not shown)')
+
+
 def test_a_restart_stands_between_two_uses_of_a_ballot():
     run = Run("px-0", "px-1")
     for t, value in ((1.0, "old"), (3.0, "new")):
@@ -86,7 +94,7 @@ def test_refused_dials_are_counted_by_their_reason():
     assert "2.5000  pb-2 → pb-1: Dial → nobody listens there\n" in told
 
 
-def test_the_ping_whose_reply_first_has_the_view_is_not_replaced_by_an_equal_one():
+def test_a_ping_is_not_replaced_by_an_equal_one_with_another_reply():
     run = Run("vs")
     for t, primary in ((1.0, "pb-1"), (2.0, "")):
         run.message(t, HARNESS, "vs", "Ping", {"me": "pb-1", "viewnum": 0}, reply={"viewnum": 1, "primary": primary})
