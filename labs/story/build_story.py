@@ -127,7 +127,9 @@ def _with_calls(
         *conflicting_answers.changes_between_answers(run, shown),
     ]
     all_series = [*series, *([call] for call in few)]
-    participants = fault_lines.participants_of(run, [call for each in all_series for call in first_and_last(each)], [*lines, last])
+    participants = fault_lines.participants_of(
+        run, [call for each in all_series for call in first_and_last(each)], [*lines, last]
+    )
     lines += fault_lines.process_lines(run, participants)
     lines += call_lines(run, all_series, [*lines, last], ongoing)
     told = {call.request.id for call in shown}.union(*(line.calls for line in lines))
