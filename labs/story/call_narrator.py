@@ -126,7 +126,7 @@ class _Narrator:
         request = self._with_value(first, value) if value else self._brief(first, first.request, MAX_REQUEST_LENGTH)
         line = self._sending(calls, request)
         count = self._left_out.before(calls, only_equal=value is not None)
-        if not count:
+        if not count or self._how_often(calls).startswith(", one of"):  # that number includes the earlier calls
             return line
         note = f" ({count} earlier not shown)"
         return line._replace(text=line.text + note, label=line.label + note)
