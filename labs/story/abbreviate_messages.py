@@ -24,6 +24,8 @@ _STRING_OR_TIGHT_COMMA: Final = re.compile(r'("(?:[^"\\]|\\.)*")|,(?! )')
 """A string in quotes (group 1), or a comma that no space follows."""
 _LONG_NUMBER: Final = re.compile(r'(?<![\w".])(?=\d{12})\d+?(\d{3}(?:000)*)(?![\d.])')
 """A number with 12 digits or more. Group 1 is its end: three digits, and any groups of `000` after them."""
+_LONG_NUMBER_AS_KEY: Final = re.compile(r'"(?=\d{12})\d+?(\d{3}(?:000)*)":')
+"""The same for the key of a table, such as a table of clients."""
 _REPEATED_NUMBER: Final = re.compile(r"(?<=[\[ ])(-?\d+)(?:, \1(?![\w.])){4,}")
 """The same number (group 1) five times or more in a list."""
 
@@ -124,7 +126,7 @@ def shortened(
 def _label(value: Any, key: Any) -> str:
     """Return the text before a part: `"key":` in a table, `name=` for a named field, and otherwise nothing."""
     if isinstance(value, dict):
-        return f"{format_value(key)}:"
+        return _with_short_keys(f"{format_value(key)}:")
     return f"{key}=" if isinstance(key, str) else ""
 
 
@@ -251,8 +253,12 @@ def _compact(value: Any) -> str:
     """Write a value without encoded data, with only the end of a long id, and with a count for a repeated number."""
     text = _ENCODED_DATA.sub("…", format_value(value))
     text = _STRING_OR_TIGHT_COMMA.sub(lambda match: match[1] or ", ", text)  # so that rows can break after a comma
-    text = _LONG_NUMBER.sub(r"…\1", text)
+    text = _with_short_keys(_LONG_NUMBER.sub(r"…\1", text))
     return _REPEATED_NUMBER.sub(_with_count, text)
+
+
+def _with_short_keys(text: str) -> str:
+    return _LONG_NUMBER_AS_KEY.sub(r'"…\1":', text)
 
 
 def _with_count(repeated: re.Match[str]) -> str:

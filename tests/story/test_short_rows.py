@@ -43,6 +43,10 @@ def test_ids_with_the_same_last_digits_look_different(detail):
     assert len({shortened(each, 100, others=messages, detail=detail) for each in messages}) == 2
 
 
+def test_an_id_is_shortened_as_the_key_of_a_table_but_not_as_a_stored_value():
+    assert shortened({"3753703142673684679": "123456789012345"}, 100) == '{"…679":"123456789012345"}'
+
+
 def test_a_long_wrong_answer_shows_where_it_differs_from_the_write():
     written, read = ("a" * 150 + middle + "b" * 150 for middle in ("RIGHT", "WRONG"))
     run = Run("pb-1")
