@@ -118,7 +118,7 @@ class LastScreen:
         """Return the facts that a reader of this failure has to know, besides its evidence."""
         explanation, notes = self._run.explanation, []
         if explanation.is_simplified:
-            notes.append("This run leaves out some faults of the replay below, so its message differs.")
+            notes.append("This run was shrunk. The replay runs the original, which has another message.")
         if stage := self._unfinished_before(attempt):
             notes.append(f"The tests of {attempt.lab}::stage{stage} come first, but have not finished.")
         if lower := explanation.lower_fact:

@@ -38,8 +38,9 @@ def of_run(run: FinishedRun, record: Record) -> Text:
         return _row(states, "")
     current = failed[0].stage
     statuses = [summarise(attempts).status for attempts in labs[lab] if attempts[0].stage == current]
+    finished = len(statuses) - statuses.count("skipped")
     del states[current]
-    return _row(states, f"> {current}: {statuses.count('passed')} of {len(statuses)} pass")
+    return _row(states, f"> {current}: {statuses.count('passed')} of {finished} pass")
 
 
 def _states_of_stages(tests: Iterable[GradedItem], record: Record, worlds: Collection[str]) -> dict[int, State]:

@@ -255,14 +255,21 @@ def loss_lines(run: TraceIndex, story: Participants, told: Collection[int]) -> l
         is_wanted = is_untold_loss or event.subkind == "refused dial"
         if is_wanted and story.is_touched_by(_link_of(event), at, run.servers):
             found.append(at)
-    groups = group_by(found, lambda at: _kind_of_loss(story, run.events[at]))
+    lasting = {span.target for span in run.spans if span.end is None and span.state in ("cut", "dead")}
+    groups = group_by(found, lambda at: _kind_of_loss(story, lasting, run.events[at]))
     return [_loss_line(run, story, indexes) for indexes in groups.values()]
 
 
-def _kind_of_loss(story: Participants, event: Event) -> Hashable:
-    """Return a value that is the same for the events of one line. A Dial stands for a call, so its caller matters."""
-    has_own_line = event.subkind == "refused dial" and event.src in story.appearances
-    return event.src if has_own_line else stem(event.src), event.subkind, event.data.reason
+def _kind_of_loss(story: Participants, lasting: Collection[tuple[str, ...]], event: Event) -> Hashable:
+    """Return a value that is the same for the events of one line. `lasting` has what is still cut or dead at the end.
+
+    A Dial stands for a call, so its caller matters. And its line must not suggest that a repaired link is still cut.
+    """
+    if event.subkind != "refused dial":
+        return stem(event.src)
+    caller, called = _link_of(event)
+    is_lasting = (caller, called) in lasting or (called,) in lasting
+    return caller if caller in story.appearances else stem(caller), event.data.reason, is_lasting
 
 
 def _link_of(event: Event) -> Link:

@@ -58,9 +58,9 @@ def _rows_differ(feed: TableFeed, servers: Collection[str]) -> bool:
     has_numbers = any(isinstance(column, int) for column in grid.columns)
     for column in grid.columns:
         cells = [cell for row in living if (cell := row[column])]
-        if isinstance(column, str) and (has_numbers or column == PROCESS_COLUMN):
-            continue  # beside instances or shards, the facts are counters, which differ in every busy run
-        if isinstance(column, int) and column != feed.subject_column:
+        if isinstance(column, str):  # counters differ in every busy run. A colour says that cells should be compared
+            cells = [] if has_numbers else [cell for cell in cells if cell.colour is not None]
+        elif column != feed.subject_column:
             cells = [cell for cell in cells if cell.mark == "strong"]  # elsewhere, only a conflict matters
         if len({(cell.text, cell.colour, cell.mark) for cell in cells}) > 1:
             return True

@@ -247,6 +247,8 @@ def test_a_table_of_instances_appears_only_for_a_difference_in_that_of_the_failu
     events = started("paxos", "p-0 p-1 p-2") + decisions("p-0", "p-1", [3, 4])
     lagging = events + status("p-2", 4, {"class": "Pending"})
     assert [is_shown("lab2_kvpaxos", lagging, instance=seq) for seq in (3, 4, None)] == [False, True, False]
+    counters = [LastAnswer(f"p-{number}", {"class": "Max"}, {"seq": number}) for number in range(3)]
+    assert not is_shown("lab2_kvpaxos", [*events[:3], Event(0, "verdict", body=RunVerdict("failed", answers=counters))])
     conflict = events + status("p-2", 4, {"class": "Decided", "value": "other"})
     assert [is_shown("lab2_kvpaxos", conflict, instance=seq) for seq in (3, 4, None)] == [True, True, True]
 

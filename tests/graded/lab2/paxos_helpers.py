@@ -160,8 +160,10 @@ class Peers:
                 about(answers=[request, self._dones.get(who), self._dones.get(name)]),
                 self._breach(rules="A12"),
             ):
+                called = f"only Done({self.done[who]})" if self.done[who] >= 0 else "no Done"
                 raise AssertionError(
-                    f"Min() at {name} gave {lowest}, but {who} may still need instance {self.done[who] + 1}"
+                    f"Min() at {name} gave {lowest}, expected {self.done[who] + 1} at most: the test has called "
+                    f"{called} at {who}"
                 )
         self._lowest[name] = max(lowest, self._lowest[name])
         return lowest

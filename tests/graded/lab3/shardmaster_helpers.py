@@ -113,7 +113,7 @@ def expect_config(what: str, came: Config, expected: Config, hint: str = "") -> 
 def expect_groups(config: Config, gids: Collection[int]) -> None:
     """Raise `AssertionError` unless the configuration has exactly these groups."""
     if sorted(config.groups) != sorted(gids):
-        raise AssertionError(f"configuration {config.num} has {contrast_groups(config.groups, gids)}")
+        raise AssertionError(f"a Query gave configuration {config.num} with {contrast_groups(config.groups, gids)}")
 
 
 def expect_servers(config: Config, groups: dict[int, list[str]]) -> None:
@@ -717,7 +717,7 @@ class Masters(Waiting):
             lowest = await self.lowest(name)
             return lowest > instances
 
-        with about(asked=name, request="Min", rules="A8"):
+        with about(asked=name, request="Min", rules="A8 A14"):
             await self.cluster.until(
                 forgotten, within, lambda: f"Min() at {name} to be above {instances} (it is {lowest}): {why}", 0.1
             )
