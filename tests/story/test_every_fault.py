@@ -97,7 +97,7 @@ def test_refused_dials_are_counted_by_their_reason():
 def test_the_dials_over_a_repaired_link_do_not_share_a_line_with_those_that_go_on():
     run = lost_write(None)
     run.events += [Event(0.0, "start", "pb-3", text="pbserver"), Event(0.9, "cut", "pb-2", "pb-1")]
-    run.events += [Event(0.9, "cut", "pb-2", "pb-3"), Event(1.3, "connect", "pb-2", "pb-1")]
+    run.events += [Event(0.9, "cut", "pb-2", "pb-3"), Event(1.3, "join", "pb-2", "pb-1")]
     for t, server in [(1.1, "pb-1"), (1.1, "pb-3"), (1.2, "pb-1"), (2.9, "pb-3")]:
         refuse_dial(run, t, "pb-2", server, "no link")
     told = run.told(STALE, 3.1)
