@@ -17,7 +17,6 @@ from labs.runner.finished_run import FinishedRun
 from labs.runner.lower_services import lower_fact
 from labs.runner.open_failures import Record
 from labs.runner.run_events import Explaining, Listener
-from labs.scoring.failure_headlines import headline
 from labs.scoring.results import ATTEMPTS_FILE, Failure
 from labs.story import attach_to_failure
 from labs.support import compressed, explanation_errors, jsonlines
@@ -115,8 +114,6 @@ class _Explainer:
         with self._catching_errors():
             if simpler := simplify(self._item.id, original, show_progress):
                 self._replace_failure(simpler)
-                is_replayed = simpler.episode != original.episode  # the replay command has the shrunk program
-                self._note(is_simplified=not is_replayed and headline(simpler.message) != headline(original.message))
 
     def _add_story(self, width: int) -> None:
         self._notify(Explaining(_EXPLAINING))

@@ -28,8 +28,6 @@ from labs.support.exit_status import EXIT_BAD_USAGE, EXIT_FAILED, EXIT_INCONCLUS
 class Explanation:
     """What is known about the first failure, besides its `Failure`."""
 
-    is_simplified: bool = False
-    """Whether the failure is that of a simpler run, whose message differs from the original one."""
     lower_fact: LowerFact | None = None
     reached_limit: str = ""
     """The message about a limit of the machine that has stopped a step of the explanation."""

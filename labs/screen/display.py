@@ -175,7 +175,8 @@ class Display:
             self._print_line(attempt)
         if server_output:
             self._console.print(Text(server_output), soft_wrap=True)
-        if self._live is None and len(self._finished) < len(self._expected):  # otherwise the last screen comes now
+        goes_on = not self._options.first and len(self._finished) < len(self._expected)
+        if self._live is None and goes_on:  # otherwise the last screen comes now
             self._announce()
 
     def _explain_early(self, hung: Hung) -> None:

@@ -117,8 +117,6 @@ class LastScreen:
     def _notes(self, attempt: Attempt) -> list[str]:
         """Return the facts that a reader of this failure has to know, besides its evidence."""
         explanation, notes = self._run.explanation, []
-        if explanation.is_simplified:
-            notes.append("This run was shrunk. The replay runs the original, which has another message.")
         if stage := self._unfinished_before(attempt):
             notes.append(f"The tests of {attempt.lab}::stage{stage} come first, but have not finished.")
         if lower := explanation.lower_fact:

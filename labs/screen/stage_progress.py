@@ -1,6 +1,6 @@
-"""The state of each stage of a lab, as in `stages ✓ 1-5,8  > 6: 14 of 18 pass  ✗ 7,9`.
+"""The state of each stage of a lab, as in `stages ✓ 1-5,8  ✗ 7,9  > 6: 14 of 18 pass`.
 
-A sign stands before the numbers of stages, so that they cannot be read as numbers of tests.
+A sign stands before the numbers of stages, and the only count comes last, so that no stage is read as a count.
 
 The row also has the stages that the run has left out, from the record of earlier runs. If the code has changed since
 then, they follow after "older code". A stage is missing if nothing in it fails, but some of its tests have never run.
@@ -71,9 +71,9 @@ def _row(states: dict[int, State], current: str) -> Text:
     older = f"{with_state('passed before', '✓')} {with_state('failed before', '✗')}".strip()
     pieces = [
         Text(with_state("passes", "✓"), "green"),
-        Text(current, "bold"),
         Text(with_state("fails", "✗"), "red"),
         Text(f"older code: {older}" if older else "", "dim"),
+        Text(current, "bold"),
     ]
     row = Text("  ").join(piece for piece in pieces if piece)
     return Text.assemble("stages ", row) if row else row

@@ -125,10 +125,9 @@ class _Narrator:
         first = calls[0]
         request = self._with_value(first, value) if value else self._brief(first, first.request, MAX_REQUEST_LENGTH)
         line = self._sending(calls, request)
-        count = self._left_out.before(calls, only_equal=value is not None)
-        if not count or self._how_often(calls).startswith(", one of"):  # that number includes the earlier calls
+        note = self._left_out.note_before(calls, only_equal=value is not None)
+        if not note or self._how_often(calls).startswith(", one of"):  # that number includes the earlier calls
             return line
-        note = f" ({count} earlier not shown)"
         return line._replace(text=line.text + note, label=line.label + note)
 
     def by_outcome(self, calls: Sequence[Call]) -> dict[str, list[Call]]:

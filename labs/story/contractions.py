@@ -17,7 +17,7 @@ _STRING: Final = r'"(?:[^"\\]|\\.)*"'
 _TOKEN: Final = re.compile(rf"{_STRING}|(?P<opening>\w*\()|(?P<closing>\))")
 _NAME_OF_TYPE: Final = re.compile(rf"{_STRING}|\b(?P<field>\w+)=(?P<type>\w+)\(")
 _FIRST_FIELD: Final = re.compile(rf"{_STRING}|\b(?P<type>\w+)\((?P<field>\w+)=")
-_LEFT_OUT: Final = re.compile(rf"{_STRING}|\((?P<count>\d+) earlier not shown\)")
+_LEFT_OUT: Final = re.compile(rf"{_STRING}|\((?P<count>\d+ (?:equal|other)(?:, \d+ other)?) calls? not shown\)")
 _DISPENSABLE: Final = re.compile(rf"{_STRING}|(?P<time>\d\.\d{{4}}) s\b|(?P<reply>→ \w+)\(\)")
 _FIELD_OF_GO: Final = re.compile(rf'"(?P<name>[A-Z]\w+)":|{_STRING}')
 _LIST_OF_NAMES: Final = re.compile(rf'{_STRING}|\[(?P<names>"[\w-]+-\d+"(?:, "[\w-]+-\d+")+)\]')
@@ -50,10 +50,10 @@ def _tightened(text: str) -> str:
     """Leave out the last few characters that a text can do without.
 
     Example:
-        - a → b: Ask(1), 5 times until 0.5000 s → Done() (3 earlier not shown)
-        + a → b: Ask(1), 5 times until 0.5000 → Done (+3 earlier)
+        - a → b: Ask(1), 5 times until 0.5000 s → Done() (3 equal calls not shown)
+        + a → b: Ask(1), 5 times until 0.5000 → Done (+3 equal)
     """
-    text = _LEFT_OUT.sub(lambda match: f"(+{match['count']} earlier)" if match["count"] else match[0], text)
+    text = _LEFT_OUT.sub(lambda match: f"(+{match['count']})" if match["count"] else match[0], text)
     text = _FIELD_OF_GO.sub(lambda match: f"{match['name']}:" if match["name"] else match[0], text)
     return _DISPENSABLE.sub(lambda match: match["time"] or match["reply"] or match[0], text)
 

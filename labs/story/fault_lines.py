@@ -7,7 +7,7 @@ A run may have hundreds of faults, so repeats share a line, which counts them:
 
 * the faults of one kind that hit a server between two of its lines;
 * the cuts that begin and end between two lines;
-* the messages that the members of a group lose;
+* the messages that are lost on the links from one group to another, or within a group;
 * the refused Dials of a process.
 
 A pause, a cut or a loss that is over before the story begins has no line. A kill or a fault of a disk has one, because
@@ -265,10 +265,10 @@ def _kind_of_loss(story: Participants, lasting: Collection[tuple[str, ...]], eve
 
     A Dial stands for a call, so its caller matters. And its line must not suggest that a repaired link is still cut.
     """
-    if event.subkind != "refused dial":
-        return stem(event.src)
     caller, called = _link_of(event)
-    is_lasting = (caller, called) in lasting or (called,) in lasting
+    if event.subkind != "refused dial":
+        return stem(caller), stem(called)
+    is_lasting = ((caller, called) if event.data.reason == "no link" else (called,)) in lasting
     return caller if caller in story.appearances else stem(caller), event.data.reason, is_lasting
 
 

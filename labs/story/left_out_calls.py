@@ -7,7 +7,7 @@ requests count, because the number of its instance shows that there were others.
 
 Example:
     - the test → vs-1: Ping("pb-1", 0) → View(1, "", "")
-    + the test → vs-1: Ping("pb-1", 0) → View(1, "", "") (1 earlier not shown)
+    + the test → vs-1: Ping("pb-1", 0) → View(1, "", "") (1 equal call not shown)
 """
 
 from collections.abc import Hashable, Sequence
@@ -29,14 +29,17 @@ class LeftOutCalls:
         self._told = {call.request.id for each in series for call in each}.union(*(line.calls for line in others))
         self._by_kind = group_by(run.by_id.values(), _kind)
 
-    def before(self, calls: Sequence[Call], only_equal: bool) -> int:
-        """Return how many calls are left out before the equal requests of a line: the most for any one receiver."""
-        counts = []
-        for call in calls:
-            left_out = self._left_out(call)
-            equal = [other for other in left_out if other.identity == call.identity]
-            counts.append(len(equal if only_equal else {*equal, *filter(self._is_about_subject, left_out)}))
-        return max(counts)
+    def note_before(self, calls: Sequence[Call], only_equal: bool) -> str:
+        """Say how many calls are left out before the equal requests of a line: the most for any one receiver."""
+        equal, others = max((self._counts(call, only_equal) for call in calls), key=sum)
+        parts = [f"{count} {kind}" for count, kind in ((equal, "equal"), (others, "other")) if count]
+        return f" ({', '.join(parts)} {'call' if equal + others == 1 else 'calls'} not shown)" if parts else ""
+
+    def _counts(self, call: Call, only_equal: bool) -> tuple[int, int]:
+        """Return how many equal requests are left out before a call, and how many others."""
+        left_out = self._left_out(call)
+        others = [other for other in left_out if other.identity != call.identity]
+        return len(left_out) - len(others), 0 if only_equal else sum(map(self._is_about_subject, others))
 
     def _left_out(self, call: Call) -> list[Call]:
         if call.speaker == HARNESS and not call.is_a_change:

@@ -73,7 +73,8 @@ def rows_of(lines: Sequence[Line], columns: int = 100) -> list[str]:
     for line, text in zip(lines, texts_of(lines, max(columns, USUAL_COLUMNS)), strict=True):
         rows += _wrapped(f"{line.time:{width}.4f}", text, columns)
         for remark in line.remarks:
-            rows += _wrapped(" " * width, f"^ {remark}", columns)
+            short = f"^ {remark}" if fits(f"^ {remark}", width) else _cut_to_fit(f"^ {remark}", width, USUAL_COLUMNS)
+            rows += _wrapped(" " * width, short, columns)
     return rows
 
 
@@ -105,11 +106,13 @@ def fits(text: str, width_of_time: int, columns: int = USUAL_COLUMNS) -> bool:
 
 
 def _cut_to_fit(text: str, width_of_time: int, columns: int) -> str:
-    """Leave out the middle of a text. Its beginning says who acts, and its end what came of it."""
+    """Leave out whole words in the middle of a text. Its beginning says who acts, and its end what came of it."""
     half = min(len(text) // 2, columns)
-    while not fits(cut := f"{text[:half]}…{text[-half:]}", width_of_time, columns):
+    while True:
+        beginning, end = text[:half].rsplit(" ", 1)[0], text[-half:].split(" ", 1)[-1]
+        if fits(cut := f"{beginning} … {end}", width_of_time, columns):
+            return cut
         half -= 1
-    return cut
 
 
 def _width_of_times(lines: Sequence[Line]) -> int:

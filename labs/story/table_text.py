@@ -53,7 +53,9 @@ def _rows_differ(feed: TableFeed, servers: Collection[str]) -> bool:
     grid = feed.grid(MAX_NUMBERED_COLUMNS, servers)
     if grid is None:
         return False
-    rows = [dict(zip(grid.columns, cells, strict=True)) for cells in grid.cells]
+    cells_of = dict(zip(grid.rows, grid.cells, strict=True))
+    names = [name for name in grid.rows if feed.group(name)] or grid.rows  # a master's cell is no replica's state
+    rows = [dict(zip(grid.columns, cells_of[name], strict=True)) for name in names]
     living = [row for row in rows if "dead" not in _text(row.get(PROCESS_COLUMN))]
     has_numbers = any(isinstance(column, int) for column in grid.columns)
     for column in grid.columns:

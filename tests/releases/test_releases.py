@@ -239,7 +239,7 @@ def test_the_handout_of_an_edition_can_be_updated(newer_files, edition):
     done = lab_of(old, "test", "shardmaster::test_basic", "--world", "sim", "--seed", 1)
     assert done.returncode == 1, done.stdout + done.stderr
     assert "not implemented" in done.stdout
-    assert "> stage " in done.stdout
+    assert "stages > " in done.stdout
     assert "## Stage 1: " in roles.with_name("README.md").read_text()
 
 

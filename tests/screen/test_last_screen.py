@@ -40,11 +40,11 @@ def show(tmp_path, monkeypatch):
     monkeypatch.chdir(root())
     monkeypatch.delenv("LAB_COURSE", raising=False)
 
-    def show(target, fails=lambda _: False, failure=None, world="sim", height=24, **chosen):
+    def show(target, fails=lambda _: False, failure=None, world="sim", height=24, skips_the_rest=False, **chosen):
         options, items = Options(course=COURSE, world=world, **chosen), select(COURSE, [target])
         attempts = [blank_attempt(options, case) for case in cases_of(options, items, tmp_path)]
         for item, attempt in zip(items, attempts, strict=True):
-            attempt.status, attempt.runs = "passed", 1
+            attempt.status, attempt.runs = "skipped" if skips_the_rest else "passed", 1
             if fails(item):
                 attempt.status, attempt.failed_seeds = "failed", [1]
                 parts = {"message": "wrong", "debug": "debug", **(failure or {})}
@@ -102,6 +102,17 @@ def test_a_traceback_follows_the_test_and_is_not_repeated(show):
     assert (output.count("KeyError\nin the test"), output.count("a frame")) == (2, 30)
 
 
+def test_a_traceback_is_left_out_if_the_message_has_its_only_line(show):
+    message = "KeyError\n  a.py:3 in f\n\nTraceback (most recent call last):\n"
+    frame = '  File "mine/a.py", line 3, in f\n'
+    assert "Traceback" not in show("lab1", one_test, {"message": message + frame})
+    assert "Traceback" in show("lab1", one_test, {"message": message + frame.replace("3", "9") + frame})
+
+
+def test_an_unfinished_test_is_not_counted_in_its_stage(show):
+    assert "> 6: 0 of 1 pass" in show("lab1::stage6", one_test, skips_the_rest=True)
+
+
 def test_of_a_long_message_only_the_error_is_repeated(show):
     message = "pb-1 has stopped\nTraceback (most recent call last):\n" + "  a frame\n" * 30 + "KeyError: 'k'"
     output = show("lab1", one_test, {"message": message})
@@ -154,7 +165,7 @@ def test_under_a_watch_the_screen_is_printed_if_it_cannot_be_saved(show, tmp_pat
 
 
 def test_stages_that_a_run_leaves_out_keep_their_state_and_show_its_age(show):
-    assert re.search(r"stages ✓ 1-5,8  > 6: 0 of \d+ pass  ✗ 7,9\n", show("lab1", in_stages(6, 7, 9)))
+    assert re.search(r"stages ✓ 1-5,8  ✗ 7,9  > 6: 0 of \d+ pass\n", show("lab1", in_stages(6, 7, 9)))
     assert "stages ✓ 1-5,8  ✗ 6-7,9\n" in show("lab1::stage2")
     show.code = "second"
     assert "stages ✓ 6  older code: ✓ 1-5,8 ✗ 7,9\n" in show("lab1::stage6")

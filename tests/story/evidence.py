@@ -132,9 +132,9 @@ def _message(line, event, events, calls, later):
     claims = {r"[→:] (lost|dropped)": "lose request", "reply is lost": "lose reply", "gives up|gave up": "fail"}
     for claim, kind in claims.items():
         assert not re.search(claim, words) or kind in kinds, line
-    if left_out := re.search(r"\((\d+) earlier not shown\)", words):
+    if left_out := re.search(r"\((\d+) (?:equal|other)(?:, (\d+) other)? calls? not shown\)", words):
         earlier = [each for each in events[: line.event] if (each.kind, each.src) == ("request", line.src)]
-        assert int(left_out[1]) <= sum(each.dst in line.dst for each in earlier), line
+        assert sum(map(int, left_out.groups("0"))) <= sum(each.dst in line.dst for each in earlier), line
     if "held back" in words:
         notes = [each for each in events if each.data.call in line.calls or each.info.state.endswith(" held")]
         assert (

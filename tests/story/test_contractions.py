@@ -26,7 +26,9 @@ def test_a_repetition_is_left_out(texts, last):
     assert texts_of([Line(0, text) for text in texts], 78)[-1] == last
 
 
-@pytest.mark.parametrize(("length", "ending"), [(10, "s → Done() (3 earlier not shown)"), (35, "→ Done (+3 earlier)")])
+@pytest.mark.parametrize(
+    ("length", "ending"), [(10, "s → Done() (3 equal calls not shown)"), (35, "→ Done (+3 equal)")]
+)
 def test_a_line_is_tightened_only_if_that_saves_a_row(length, ending):
-    line = Line(0, f"{'a' * length} until 0.5000 s → Done() (3 earlier not shown)")
+    line = Line(0, f"{'a' * length} until 0.5000 s → Done() (3 equal calls not shown)")
     assert texts_of([line], 78) == [f"{'a' * length} until 0.5000 {ending}"]

@@ -36,7 +36,7 @@ def test_each_restart_of_a_clerk_stands_between_its_requests():
     assert texts(run.told("a write is lost", 7.0, subject=subject, symptom="wrong")) == [
         'ck-1 → pb-1: Append(Id="ck-1", Seq=1, Key="k", Value="a") → Done()',
         "ck-1: killed and restarted",
-        'ck-1 → pb-1: Append(Id="ck-1", Seq=1, Key="k", Value="b") → Done() (1 earlier not shown)',
+        'ck-1 → pb-1: Append(Id="ck-1", Seq=1, Key="k", Value="b") → Done() (1 other call not shown)',
         "ck-1: killed and restarted (the last of 2 since 4.0000 s)",
         'ck-1 gets "ac" for Get("k")',
     ]

@@ -253,6 +253,18 @@ def test_a_table_of_instances_appears_only_for_a_difference_in_that_of_the_failu
     assert [is_shown("lab2_kvpaxos", conflict, instance=seq) for seq in (3, 4, None)] == [True, True, True]
 
 
+def test_a_table_of_shards_compares_only_the_servers_of_groups():
+    def has(server, state):
+        reply = {"num": 1, "shards": [{"shard": 0, "state": state, "keys": 0}]}
+        return LastAnswer(server, {"class": "GetShards"}, reply)
+
+    events = started("shardkv", "kv-1-0 kv-1-1") + started("shardmaster", "sm-0") + started("clerk", "ck")
+    events += call("Query", [-1], [1, [1], {"1": ["kv-1-0", "kv-1-1"]}], "ck", "sm-0")
+    for state in ("serving", "arriving"):
+        verdict = RunVerdict("failed", answers=[has("kv-1-0", "serving"), has("kv-1-1", state)])
+        assert is_shown("lab3_shardkv", [*events, Event(0, "verdict", body=verdict)], shard=0) == (state != "serving")
+
+
 def test_a_second_decision_does_not_hide_the_first():
     first, second = (call("Paxos.Decide", [{"Seq": 0, "V": value}], {}) for value in "xy")
     assert rows("lab2_kvpaxos", *first, *second) == ["a and b x*"]
