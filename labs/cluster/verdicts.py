@@ -14,6 +14,7 @@ from labs.cluster.grading import Inconclusive, NoStart, no_start_message, run_gr
 from labs.cluster.wrong_reads import ReadConflict, anomaly_of, find_read_conflict
 from labs.course.exception_hints import with_task_bug
 from labs.course.tracebacks import is_user_code, location_in_log, user_traceback
+from labs.traces.event_text import refusal_reason
 from labs.traces.events import Subject, Symptom
 from labs.traces.findings import Cause, Finding, Frame, ReadAnomaly
 from labs.traces.history import Operation
@@ -82,7 +83,9 @@ def message_of(error: Exception, cluster: Cluster) -> str:
     cause = _cause(error, cluster)
     if cause == "crash":
         return f"{HARNESS_FAILED_PREFIX}\n{_traceback(error)}".strip()
-    if isinstance(error, CallFailed | CallRefused):
+    if isinstance(error, CallRefused) and (subject := subject_of(error)).request:
+        message = f"{subject.asked} answered the test's {subject.request} with an error: {refusal_reason(str(error))}"
+    elif isinstance(error, CallFailed | CallRefused):
         message = f"{type(error).__name__}: {error}"
     else:
         message = str(error).strip() or "an assertion of the test does not hold"

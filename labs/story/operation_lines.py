@@ -9,7 +9,7 @@ from labs.story.lines import Line, with_shorter
 from labs.story.message_text import details_of, error_text
 from labs.story.relevance import wanted_texts
 from labs.story.trace_index import TraceIndex
-from labs.traces.event_text import NamedMessage, content, format_value
+from labs.traces.event_text import NamedMessage, content, format_value, refusal_reason
 from labs.traces.events import HARNESS, Event
 
 MAX_RESULT_LENGTH: Final = 100
@@ -124,7 +124,7 @@ def _result(events: Sequence[Event], asked: int, end: int, detail: Detail, wante
     if reply is None:
         return "a reply"
     if reply.text:
-        return f"a refusal: {error_text(reply.text, detail)}"
+        return f"an error: {error_text(refusal_reason(reply.text), detail)}"
     return shortened(content(reply), detail.reply_share * MAX_REPLY_LENGTH, wanted, detail=detail)
 
 

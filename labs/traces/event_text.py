@@ -37,6 +37,11 @@ def content(event: Event) -> Any:
     return event.content if isinstance(event, NamedEvent) else event.body
 
 
+def refusal_reason(error: str) -> str:
+    """Return the text of a `CallRefused` without its beginning, which only names the call."""
+    return error.split(" was refused: ", 1)[-1]
+
+
 def is_lower_layer(event: Event) -> bool:
     """Whether an event is about a message of the layer below the lab."""
     return isinstance(event, NamedEvent) and event.below

@@ -207,6 +207,12 @@ class TableFeed:
             pending.call = SeenCall(call.src, call.dst, call.method, lambda: call.request, partial(self._fields, event))
             self._calls[event.id] = pending
             self.table.answered(pending.call)
+        elif self._is_failed_request(pending.call):  # the server's earlier answers no longer hold
+            self.table.forget(event.dst)
+
+    def _is_failed_request(self, call: SeenCall) -> bool:
+        subject = self.table.failure_subject
+        return (call.src, call.dst, call.method) == (HARNESS, subject.asked, subject.request)
 
     def questions(self, server: str) -> Iterator[Request[Any]]:
         """Yield the table's questions to a server."""

@@ -265,7 +265,7 @@ ERRORS: Final = [
             self.pings = getattr(self, "pings", 0) + 1
             return self.view if self.pings == 1 else View(1, request.me, None)
         """,
-        "was refused: ViewServer.ping returned a wrong View: backup is None, expected str",
+        "the test's Ping with an error: ViewServer.ping returned a wrong View: backup is None, expected str",
     ),
 ]
 

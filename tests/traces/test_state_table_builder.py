@@ -10,7 +10,7 @@ import pytest
 from common.protocol import Status
 from labs.course import read_course
 from labs.story.table_text import at_the_end, table_at_failure
-from labs.traces.events import Event, Header, Kind, LastAnswer, RunVerdict, Subject
+from labs.traces.events import HARNESS, Event, Header, Kind, LastAnswer, RunVerdict, Subject
 from labs.traces.state_table import NO_SUBJECT, Cell, StateTable
 from labs.traces.state_table_builder import TableFeed, TableHistory, build_table_history
 
@@ -263,6 +263,15 @@ def test_a_table_of_shards_compares_only_the_servers_of_groups():
     for state in ("serving", "arriving"):
         verdict = RunVerdict("failed", answers=[has("kv-1-0", "serving"), has("kv-1-1", state)])
         assert is_shown("lab3_shardkv", [*events, Event(0, "verdict", body=verdict)], shard=0) == (state != "serving")
+
+
+def test_a_server_that_answers_the_failing_request_with_an_error_has_no_old_state():
+    events = started("paxos", "p-0") + call("Status", [1], ["Pending"], HARNESS, "p-0")
+    refused = call("Status", [1], None, HARNESS, "p-0")
+    refused[1].text = "a wrong value"
+    subject = Subject(asked="p-0", request="Status", instance=1)
+    assert screen("lab2_kvpaxos", events, subject) == ["instance 1", "p-0 pending"]
+    assert screen("lab2_kvpaxos", events + refused, subject) == []
 
 
 def test_a_second_decision_does_not_hide_the_first():
