@@ -35,11 +35,10 @@ def lower_fact(options: TestOptions, failed: GradedItem, failure: Failure, recor
     below = _own_services_below(options, failed.suite)
     if not below:
         return None
-    return (
-        _stopped_in(options.course, below, failure.finding)
-        or _decided_twice(options.course, below[0], failure)
-        or _failed_own_test(options, below, failed, record)
-    )
+    stopped = _stopped_in(options.course, below, failure.finding)
+    if stopped or failure.finding.unwritten:  # code that is missing needs no other reason
+        return stopped
+    return _decided_twice(options.course, below[0], failure) or _failed_own_test(options, below, failed, record)
 
 
 def _stopped_in(course: Course, below: list[Suite], finding: Finding) -> LowerFact | None:

@@ -1,8 +1,9 @@
 """The record of each test's last result, and of the failures that are still open.
 
-"Since the last run", the seeds that run again, the progress by stage, `--watch` and plain `lab debug` all follow from
-this record. There is one for each submission, course and settings. A run with `--out` begins with an empty record and
-saves none, because its result must not depend on earlier runs. (A hidden run of `--watch` reads the record.)
+The changes since the last run, the seeds that run again, the progress by stage, `--watch` and plain `lab debug` all
+follow from this record. There is one for each submission, course and settings. A run with `--out` begins with an empty
+record and saves none, because its result must not depend on earlier runs. (A hidden run of `--watch` reads the
+record.)
 
 The invariant: **a test counts as fixed only if each simulated run in which it failed has passed since, and if it has
 never failed with the current code.** Both halves are needed:

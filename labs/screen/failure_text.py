@@ -32,15 +32,14 @@ def format_failure(console: Console, attempt: Attempt, in_detail: bool, has_hint
     """Return the message of a failure, its test, and its evidence. Without a story, that is the ends of the logs."""
     failure = attempt.failure
     assert failure
-    lead, *more = failure.message.split("\n\n")  # a traceback, or the steps of a program
+    lead, *more = _without_repetition(failure.message).split("\n\n")  # a traceback, or the steps of a program
     rows = [*_message(console, lead), *format_test(console, attempt)]
     if in_detail:
         rows += _rows(console, failure.where, "dim", indent="")
     if has_hint and failure.catches:
         rows += _rows(console, f"{HINT_PREFIX} {failure.catches}", "italic", indent="")
-    for paragraph in (*more, failure.hang_report):
-        if paragraph and not _only_repeats(lead, paragraph):
-            rows += [Text(), *_rows(console, paragraph)]
+    for paragraph in filter(None, (*more, failure.hang_report)):
+        rows += [Text(), *_rows(console, paragraph)]
     rows += _section(console, failure.story)
     if in_detail or not failure.story:
         rows += _logs(console, failure)
@@ -75,10 +74,14 @@ def fits(console: Console, lines: list[Text]) -> bool:
     return sum(1 + max(0, line.cell_len - 1) // console.width for line in lines) < console.height
 
 
-def _only_repeats(lead: str, paragraph: str) -> bool:
-    """Whether a paragraph is a traceback with a single line of code, whose place the message has already named."""
-    places = re.findall(r'File ".*?([^/]+)", line (\d+)', paragraph)
-    return paragraph.startswith("Traceback") and len(places) == 1 and ":".join(places[0]) in lead
+def _without_repetition(message: str) -> str:
+    """Leave out a traceback with a single line of code, if the text above it has already named that line."""
+    summary, _, traceback = message.partition("\n\nTraceback")
+    places = re.findall(r'File ".*?([^/]+)", line (\d+)', traceback)
+    if len(places) != 1 or f"{':'.join(places[0])} " not in summary:
+        return message
+    _, gap, rest = traceback.partition("\n\n")
+    return summary + gap + rest
 
 
 def _message(console: Console, message: str) -> list[Text]:

@@ -91,6 +91,11 @@ def test_unwritten_code_is_mentioned_only_if_the_run_has_reached_it():
     assert fact("kvpaxos", {"paxosrsm": UNWRITTEN}) == ""
 
 
+def test_unwritten_code_of_the_service_itself_needs_no_other_reason():
+    unwritten = Failure("", 1, "", "", finding=Finding(unwritten=UnwrittenCode("it", "lab2_kvpaxos/kvpaxos/server.py")))
+    assert fact("kvpaxos", {"paxos::Forgetting": WRONG}, unwritten) == ""
+
+
 def test_later_stages_of_the_same_lab_are_not_due_yet():
     assert fact("lab2::stage6", {"lab2::stage9": WRONG}) == ""
 
