@@ -1,6 +1,5 @@
 """A failure as rows of the terminal, or as an entry of a list."""
 
-import re
 import textwrap
 from collections.abc import Sequence
 from pathlib import Path
@@ -32,13 +31,13 @@ def format_failure(console: Console, attempt: Attempt, in_detail: bool, has_hint
     """Return the message of a failure, its test, and its evidence. Without a story, that is the ends of the logs."""
     failure = attempt.failure
     assert failure
-    lead, *more = _without_repetition(failure.message).split("\n\n")  # a traceback, or the steps of a program
+    lead, _, more = failure.message.partition("\n\n")  # a traceback, or the steps of a program
     rows = [*_message(console, lead), *format_test(console, attempt)]
     if in_detail:
         rows += _rows(console, failure.where, "dim", indent="")
     if has_hint and failure.catches:
         rows += _rows(console, f"{HINT_PREFIX} {failure.catches}", "italic", indent="")
-    for paragraph in filter(None, (*more, failure.hang_report)):
+    for paragraph in filter(None, (more, failure.hang_report)):
         rows += [Text(), *_rows(console, paragraph)]
     rows += _section(console, failure.story)
     if in_detail or not failure.story:
@@ -72,16 +71,6 @@ def format_reminder(console: Console, attempt: Attempt) -> list[Text]:
 def fits(console: Console, lines: list[Text]) -> bool:
     """Whether the terminal can show these lines above the shell's prompt. A long line takes several rows."""
     return sum(1 + max(0, line.cell_len - 1) // console.width for line in lines) < console.height
-
-
-def _without_repetition(message: str) -> str:
-    """Leave out a traceback with a single line of code, if the text above it has already named that line."""
-    summary, _, traceback = message.partition("\n\nTraceback")
-    places = re.findall(r'File ".*?([^/]+)", line (\d+)', traceback)
-    if len(places) != 1 or f"{':'.join(places[0])} " not in summary:
-        return message
-    _, gap, rest = traceback.partition("\n\n")
-    return summary + gap + rest
 
 
 def _message(console: Console, message: str) -> list[Text]:

@@ -226,7 +226,7 @@ def start(tmp_path: Path) -> Iterator[Callable[..., None]]:
 @pytest.mark.slow
 def test_a_program_without_permission_to_run_is_reported(start: Callable[..., None], tmp_path: Path) -> None:
     (tmp_path / "server").write_text("it has no right to be run")
-    with pytest.raises(ServerStopped, match=r"(?s)exit status 1\..*cannot run './server' in .*: Permission denied"):
+    with pytest.raises(ServerStopped, match=r"(?s)exit status 1\n.*cannot run './server' in .*: Permission denied"):
         start("./server")
 
 

@@ -102,7 +102,7 @@ def test_a_failure_that_does_not_repeat_gives_the_command_that_finds_a_seed(tmp_
     title = '    """No increment is lost."""\n'
     (tmp_path / "test_mine.py").write_text(text.replace(title, title + once))
     done = lab("test", "test_mine.py::test_counter", "--submission", RESTLESS, folder=tmp_path, status=1)
-    _, *words = shlex.split(re.search(r"(?m)^search +(.*)", done.stdout)[1])
+    _, *words = shlex.split(re.search(r"to find a seed that fails: +(.*)", done.stdout)[1])
     assert re.search(r"the counter gave \d, expected 6", lab(*words, folder=tmp_path, status=1).stdout)
 
 

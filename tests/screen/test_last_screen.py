@@ -102,16 +102,6 @@ def test_a_traceback_follows_the_test_and_is_not_repeated(show):
     assert (output.count("KeyError\nin the test"), output.count("a frame")) == (2, 30)
 
 
-def test_a_traceback_is_left_out_if_the_message_has_its_only_line(show):
-    message = "KeyError\n  a.py:3 in f\n\nTraceback (most recent call last):\n"
-    frame = '  File "mine/a.py", line 3, in f\n'
-    assert "Traceback" not in show("lab1", one_test, {"message": message + frame})
-    assert "Traceback" in show("lab1", one_test, {"message": message + frame.replace("3", "9") + frame})
-    chained = f"{message}{frame}\nDuring handling:\n\nTraceback (most recent call last):\n{frame}"
-    assert show("lab1", one_test, {"message": chained}).count("Traceback") == 2
-    assert "a step" in show("lab1", one_test, {"message": f"{message}{frame}\nThe program:\n  a step"})
-
-
 def test_an_unfinished_test_is_not_counted_in_its_stage(show):
     assert "> 6: 0 of 1 pass" in show("lab1::stage6", one_test, skips_the_rest=True)
 

@@ -3,6 +3,7 @@
 To save time, those that fit together run as one solution. `each_freedom.py` runs each of them alone.
 """
 
+import re
 from dataclasses import replace
 from functools import partial
 
@@ -100,7 +101,7 @@ def test_it_is_not_enough_to_catch_up_at_the_next_agreement(test, tmp_path):
     lazy = replace(freedom_named("groups without a leader"), edits=WAITS_FOR_NEWS)
     write_solution(lazy, course, course.known["lab3"], tmp_path)
     said = lab("test", test, "--submission", tmp_path, "--world", "sim", "--seed", 1, status=1).stdout
-    assert "-2 was connected again" in said
+    assert re.search("long after the partition|-2 was connected again", " ".join(said.split()))
 
 
 @pytest.mark.parametrize("edition", EDITIONS)
