@@ -105,6 +105,17 @@ def test_the_dials_over_a_repaired_link_do_not_share_a_line_with_those_that_go_o
     assert "pb-2 → pb-3: Dial, 2 times until 2.9000 s" in told
 
 
+def test_the_losses_towards_another_group_do_not_hide_those_within_the_group():
+    run = lost_write(None)
+    run.events += [Event(0.0, "start", "vs", text="viewserver"), Event(0.0, "start", "pb-3", text="pbserver")]
+    for t in (1.1, 1.2):
+        lose_reply(run, t, "pb-1", "vs", "Ping", ["pb-1", 2])
+    lose_reply(run, 1.3, "pb-1", "pb-3", "Beat", [2])
+    told = run.told(STALE, 3.1)
+    assert "pb-1 → vs: Ping, 2 replies lost" in told
+    assert "pb-1 → pb-3: Beat, 1 reply lost" in told
+
+
 def test_a_ping_is_not_replaced_by_an_equal_one_with_another_reply():
     run = Run("vs")
     for t, primary in ((1.0, "pb-1"), (2.0, "")):
