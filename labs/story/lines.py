@@ -106,7 +106,7 @@ def fits(text: str, width_of_time: int, columns: int = USUAL_COLUMNS) -> bool:
 
 
 def _cut_to_fit(text: str, width_of_time: int, columns: int) -> str:
-    """Leave out whole words in the middle of a text. Its beginning says who acts, and its end what came of it."""
+    """Leave out whole words in the middle of a text. The sender at its beginning and the reply at its end stay."""
     half = min(len(text) // 2, columns)
     while True:
         beginning, end = text[:half].rsplit(" ", 1)[0], text[-half:].split(" ", 1)[-1]
