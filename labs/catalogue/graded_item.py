@@ -15,7 +15,7 @@ from labs.scoring.failure_headlines import with_program
 from labs.support.exit_status import BadUsage
 from labs.support.moved_names import FORMER_TITLES
 from labs.support.paths import display_path
-from labs.traces.findings import Finding, Hint
+from labs.traces.findings import NOT_RUN_CAUSES, Finding, Hint
 
 World = Literal["process", "sim"]
 
@@ -178,4 +178,4 @@ class GradedItem:
 def _is_check(finding: Finding) -> bool:
     """Whether a check has failed. If a server has stopped or has refused a call, a rule or a hint would mislead."""
     is_verdict = finding.symptom in ("wrong", "hang") and finding.error != CallRefused.__name__
-    return is_verdict and finding.cause not in ("not loaded", "not built", "crash")
+    return is_verdict and finding.cause not in (*NOT_RUN_CAUSES, "crash")

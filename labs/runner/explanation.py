@@ -21,6 +21,8 @@ from labs.scoring.results import ATTEMPTS_FILE, Failure
 from labs.story import attach_to_failure
 from labs.support import compressed, explanation_errors, jsonlines
 from labs.support.exit_status import BadUsage
+from labs.traces.events import Event
+from labs.traces.findings import NOT_RUN_CAUSES
 
 Simplifier = Callable[[str, Failure, Callable[[str], object]], Failure | None]
 """Finds the simplest run in which a test fails, and returns its failure, or None if there is no such run.
@@ -52,6 +54,8 @@ class _Explainer:
         self._item = run.item_of(run.failed[0])
         self._folder = Path(self._failure.folder)
         """The folder of the failure's original run. A simpler run is in a subfolder."""
+        self._trace: list[Event] = []
+        """The events of the run that the story tells, once they have been read."""
 
     def explain(self, simplify: Simplifier | None, width: int) -> None:
         """Do all steps. If Ctrl-C ends the search, explain the original run before `KeyboardInterrupt` is passed on."""
@@ -119,7 +123,10 @@ class _Explainer:
         self._notify(Explaining(_EXPLAINING))
         self._record.add_shown(self._item, self._run.failed[0])
         with self._catching_errors():
-            self._replace_failure(attach_to_failure.explain(self._failure, self._run.options.course, width))
+            course = self._run.options.course
+            if recorded := attach_to_failure.recorded_run(self._failure, course):
+                header, self._trace = recorded
+                self._replace_failure(attach_to_failure.explain(self._failure, header, self._trace, course, width))
 
     def _write_report(self) -> None:
         """Write the report about the failures. Without `--out`, leave a large report to `lab show`."""
@@ -138,6 +145,6 @@ class _Explainer:
 
     def _look_at_lower_services(self) -> None:
         options, failure = self._run.options, self._failure
-        has_run = failure.cause not in ("not loaded", "not built", "crash")
+        has_run = failure.cause not in (*NOT_RUN_CAUSES, "crash")
         if self._run.failed[0].status == "failed" and has_run and not options.is_grading:
-            self._note(lower_fact=lower_fact(options, self._item, failure, self._record))
+            self._note(lower_fact=lower_fact(options, self._item, failure.finding, self._trace, self._record))

@@ -4,6 +4,7 @@ Nothing runs for this, and nothing is guessed. A lower service is mentioned only
 code, if it has decided two values in that run, or if one of its own tests has failed with the same code.
 """
 
+from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -15,10 +16,8 @@ from labs.course.submission import packages
 from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions
 from labs.runner.selected_tests import all_tests_of
-from labs.scoring.results import Failure
 from labs.story.double_decisions import first_double_decision
-from labs.traces import events
-from labs.traces.field_names import named_run
+from labs.traces.events import Event
 from labs.traces.findings import Finding
 
 
@@ -30,15 +29,17 @@ class LowerFact(NamedTuple):
     """The rest of a sentence that begins with the service's name, as in "has failed its test …"."""
 
 
-def lower_fact(options: TestOptions, failed: GradedItem, failure: Failure, record: Record) -> LowerFact | None:
+def lower_fact(
+    options: TestOptions, failed: GradedItem, finding: Finding, trace: Sequence[Event], record: Record
+) -> LowerFact | None:
     """Return a fact about a service that the failed test's service uses, if there is one. This run's come first."""
     below = _own_services_below(options, failed.suite)
     if not below:
         return None
-    stopped = _stopped_in(options.course, below, failure.finding)
-    if stopped or failure.finding.unwritten:  # code that is missing needs no other reason
+    stopped = _stopped_in(options.course, below, finding)
+    if stopped or finding.unwritten:  # code that is missing needs no other reason
         return stopped
-    return _decided_twice(options.course, below[0], failure) or _failed_own_test(options, below, failed, record)
+    return _decided_twice(below[0], trace) or _failed_own_test(options, below, failed, record)
 
 
 def _stopped_in(course: Course, below: list[Suite], finding: Finding) -> LowerFact | None:
@@ -54,12 +55,8 @@ def _stopped_in(course: Course, below: list[Suite], finding: Finding) -> LowerFa
     return LowerFact(named[-1], text) if named and named[-1] in below else None
 
 
-def _decided_twice(course: Course, lowest: Suite, failure: Failure) -> LowerFact | None:
-    try:
-        _, trace = events.read(Path(failure.folder) / events.FILE)
-    except (OSError, events.UnreadableTrace):
-        return None
-    double = first_double_decision(named_run(trace, course))
+def _decided_twice(lowest: Suite, trace: Sequence[Event]) -> LowerFact | None:
+    double = first_double_decision(trace)
     return LowerFact(lowest, f"has decided twice in this run: {double}.") if double else None
 
 

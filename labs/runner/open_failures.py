@@ -32,6 +32,7 @@ from labs.scoring.results import Attempt, Failure
 from labs.support.paths import runs_folder
 from labs.support.run_pruning import RECORDS_FOLDER, RecordedFolders
 from labs.support.text import shown_part
+from labs.traces.findings import NOT_RUN_CAUSES
 
 MAX_RECORDS: Final = 100
 """Each archive that is tested leaves a record. Beyond this number, the oldest without an open failure go first."""
@@ -298,7 +299,7 @@ class Record:
 
 
 def _has_verdict(attempt: Attempt) -> bool:
-    could_not_run = attempt.failure and attempt.failure.cause in ("not loaded", "not built")
+    could_not_run = attempt.failure and attempt.failure.cause in NOT_RUN_CAUSES
     return attempt.status not in ("skipped", "inconclusive") and not could_not_run
 
 

@@ -10,19 +10,21 @@ from labs.story import table_text
 from labs.story.build_story import story_of
 from labs.story.lines import rows_of
 from labs.traces import events
+from labs.traces.events import Event, Header
 from labs.traces.field_names import named_run
 
 
-def explain(failure: Failure, course: Course | None, width: int) -> Failure:
-    """Return the failure with its story and its state table, or unchanged if its trace cannot be read.
-
-    Both are at most `width` characters wide.
-    """
+def recorded_run(failure: Failure, course: Course | None) -> tuple[Header, list[Event]] | None:
+    """Return the trace of a failure, with the names of its messages. Return None if it cannot be read."""
     try:
         header, trace = events.read(Path(failure.folder) / events.FILE)
     except (OSError, events.UnreadableTrace):
-        return failure
-    trace = named_run(trace, course)
+        return None
+    return header, named_run(trace, course)
+
+
+def explain(failure: Failure, header: Header, trace: list[Event], course: Course | None, width: int) -> Failure:
+    """Return the failure with the story and the state table of its `recorded_run`, at most `width` characters wide."""
     story = story_of(header, trace, course)
     table = table_text.table_at_failure(header, trace, story.end, course, width, story.subject, story.servers)
     rows = [f"{story.heading}:", *rows_of(story.lines, width)] if story.lines else []

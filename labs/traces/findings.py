@@ -1,7 +1,7 @@
 """Why a run has failed, as a value. Code decides by this value, and never by the text of a message."""
 
 import re
-from typing import Literal, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 import msgspec
 
@@ -16,6 +16,9 @@ Cause = Literal["", "not loaded", "not built", "no start", "crash", "machine lim
 - no start: a fixture could not reach the starting state, so the test's own scenario has not begun.
 - crash: the test itself or the harness raised an unexpected exception.
 """
+
+NOT_RUN_CAUSES: Final[tuple[Cause, ...]] = ("not loaded", "not built")
+"""The causes of a failure in which none of the solution's code has run."""
 
 
 ServerError = Literal["", "unwritten", "breakpoint", "data race"]

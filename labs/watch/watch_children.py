@@ -33,6 +33,7 @@ from labs.scoring.results import (
 from labs.screen.last_screen import DETAILS_FILE, SCREEN_FILE
 from labs.support.paths import python_path
 from labs.support.run_folders import Run
+from labs.traces.findings import NOT_RUN_CAUSES
 from labs.watch.watch_plan import WatchRun
 
 STOP_TIMEOUT: Final = 20.0
@@ -47,8 +48,6 @@ _LESS_OPTIONS: Final = r"-R -c -+F -+X -Ps?e:Space shows more\. .q returns to th
 
 Space is named only if more text follows.
 """
-_NOT_RUN: Final = ("not loaded", "not built")
-"""The causes of a failure in which none of the solution's code has run."""
 
 
 def _environment() -> dict[str, str]:
@@ -71,7 +70,7 @@ class WatchedFailure(NamedTuple):
     @property
     def has_run(self) -> bool:
         """Whether the test could load the solution."""
-        return self._failure.cause not in _NOT_RUN
+        return self._failure.cause not in NOT_RUN_CAUSES
 
     @property
     def is_unwritten(self) -> bool:
@@ -141,7 +140,7 @@ class TestProcess:
             tests = msgspec.json.decode((self._folder / RESULT_FILE).read_bytes(), type=RunResult).tests
         except (OSError, msgspec.MsgspecError):
             return None
-        if all(test.cause in _NOT_RUN for test in tests):
+        if all(test.cause in NOT_RUN_CAUSES for test in tests):
             return None
         failed = {test.id.removesuffix("[sim]").removesuffix("[process]") for test in failures_in_order(tests)}
         return failed | (failing_tests(self._options) & self._tests.keys())
@@ -171,7 +170,7 @@ class TestProcess:
 def _is_unbuilt(attempt: Attempt) -> bool:
     """Whether a test has failed only because its build has. The last screen leaves such tests out."""
     failure = attempt.failure
-    is_outside = failure and failure.cause in (*_NOT_RUN, "machine limit") and not failure.finding.error
+    is_outside = failure and failure.cause in (*NOT_RUN_CAUSES, "machine limit") and not failure.finding.error
     return bool(is_outside and attempt.status != "error")
 
 

@@ -40,7 +40,7 @@ def fact(target, failures=(), upper=WRONG, **chosen):
             attempt = blank_attempt(options, case)
             attempt.status, attempt.failure, attempt.runs = "failed", failure, 1
             record.add_results([(test, [attempt])])
-    lower = lower_fact(options, in_learning_order(COURSE, select(COURSE, [target]))[-1], upper, record)
+    lower = lower_fact(options, in_learning_order(COURSE, select(COURSE, [target]))[-1], upper.finding, [], record)
     return f"{lower.suite.name} {lower.text}" if lower else ""
 
 

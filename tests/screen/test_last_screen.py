@@ -54,7 +54,7 @@ def show(tmp_path, monkeypatch):
         changes = record.add_results((item, [attempt]) for item, attempt in zip(items, attempts, strict=True))
         run = FinishedRun(options, items, tmp_path, attempts, 1.0, changes=changes)
         if run.failed:
-            lower = lower_fact(options, run.item_of(run.failed[0]), run.failed[0].failure, record)
+            lower = lower_fact(options, run.item_of(run.failed[0]), run.failed[0].failure.finding, [], record)
             run = replace(run, explanation=Explanation(lower_fact=lower))
         LastScreen(console, run, record).show()
         return console.file.getvalue()
