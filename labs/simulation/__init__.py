@@ -5,6 +5,8 @@
 * `sim_cluster`: The cluster of a graded test, in the simulation.
 * `go_cluster`, `go_process`, `go_child`: The cluster for servers in Go. Each of these servers is a real process, and
   takes turns with the event loop.
+* `python_variables`: Copies the variables of a server in Python, without calling its code. `python_roots` finds them,
+  `python_objects` looks into objects, and `python_scalars` formats the values that have no parts.
 * `job`: A test with its seeds and settings.
 * `one_run`: Runs a job with one seed.
 * `worker_pool`, `worker`: Run many seeds in child processes. `worker_pool` is the harness's part, and `worker` the

@@ -31,9 +31,11 @@ from labs.simulation import determinism_guard, lock_holders
 from labs.simulation.digest import Digest
 from labs.simulation.event_loop import SimHandle, SimLoop, all_tasks, wake
 from labs.simulation.network import LogMark, Network, SimCall, SimHost, SimProcess
+from labs.simulation.python_variables import read_variables
 from labs.traces.events import Kind, Subject
 from labs.traces.message_shapes import shapes_of_solution
 from labs.traces.recorder import Recorder
+from labs.traces.variables import Unreadable, Value
 
 R = TypeVar("R")
 
@@ -264,6 +266,24 @@ class SimCluster(Cluster):
             return 0
         coroutines = [task.get_coro() for task in self._tasks_of(process)]
         return deep_size([process.handlers, *coroutines])
+
+    def variables(self, name: str) -> Value:
+        """Return a copy of a server's variables and files. Of a server that has ended, return the last ones.
+
+        This calls none of the server's code. Raises `Unreadable`.
+        """
+        process = self.network.processes.get(name)
+        if process is None:
+            raise Unreadable("it has not started yet")
+        if process.handlers is None:
+            raise Unreadable("it has not called host.serve yet" if process.alive else "it never called host.serve")
+        role = self._roles[self._started[name][0]]
+        names_in_role = role.__code__.co_names if type(role) is FunctionType else ()
+        files = None
+        if name in self.disks:
+            stored = self.disks[name].files
+            files = {file: stored.read(file) for file in stored.names()}
+        return read_variables(process.handlers.values(), names_in_role, files)
 
     def log(self, name: str) -> str:
         return "".join(self._logs[name])

@@ -3,6 +3,7 @@
 The readers are in `labs/simulation`. The report, the debugger and the failures of memory all work on this form.
 """
 
+import zlib
 from collections.abc import Iterator
 from typing import Final, Literal, NamedTuple
 
@@ -27,7 +28,10 @@ class Value(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True, gc
     parts: "dict[str, Value]" = {}
     """The fields by name, or the entries by the text of their key or index. A set's members are their own keys."""
     size: int = 0
-    """The number of entries of a collection. If a reader has left some out, there are fewer `parts`."""
+    """The number of entries of a collection. If a reader has left some out, there are fewer `parts`.
+
+    For a record it is 0, unless a reader has left out the fields.
+    """
 
     @property
     def is_whole(self) -> bool:
@@ -53,6 +57,17 @@ class Unreadable(Exception):
     """The variables of a server cannot be read. The message says why, as a clause such as `it is not running`."""
 
 
+def abbreviated(text: str, length: int, unit: str, content: bytes, is_cut: bool = False) -> str:
+    """Return the text of a long scalar, such as `"ab…yz" (300 characters, checksum 0c1f22e7)`.
+
+    The middle of `text` is removed, unless it `is_cut` already. The checksum reveals a change in that part.
+    """
+    if not is_cut and len(text) > MAX_STRING_LENGTH:
+        half = MAX_STRING_LENGTH // 2
+        text = f"{text[:half]}…{text[-half:]}"
+    return f"{text} ({length} {unit}, checksum {zlib.crc32(content):08x})"
+
+
 def changes(old: Value, new: Value, path: str = "") -> Iterator[Change]:
     """Yield the smallest parts that differ. An entry that a reader has left out is unknown, and so no change."""
     if old == new:
@@ -70,5 +85,5 @@ def changes(old: Value, new: Value, path: str = "") -> Iterator[Change]:
         for key, part in old.parts.items():
             if key not in new.parts:
                 yield Change(old.path_of(path, key), part, None)
-    if old.size != new.size and not (old.is_whole and new.is_whole):
+    if new.kind != "record" and old.size != new.size and not (old.is_whole and new.is_whole):
         yield Change(f"len({path})", Value(str(old.size)), Value(str(new.size)))
