@@ -52,6 +52,7 @@ class FrameKind(StrEnum):
     LINKS = "K"
     GOROUTINES = "G"
     HEAP = "H"
+    VARIABLES = "V"
     FIND_LOOP = "W"
     # From the process.
     IDLE = "I"
@@ -65,6 +66,7 @@ class FrameKind(StrEnum):
     EXITS = "X"
     REFUSES = "F"
     LOOPS = "O"
+    PIECE = "Z"
     PRINTED = "P"
     """Standard output or error. Go's runtime writes these frames."""
     # In both directions.
@@ -132,6 +134,22 @@ class GoChild:
             if perf_counter() >= self._next_poll:
                 self._check_for_hang()
         return received
+
+    def ask_copy(self, question: bytes) -> bytes | None:
+        """Send a question that a forked copy of the process answers in pieces. Return None if the copy has failed.
+
+        The process sleeps meanwhile, so the watchdog rests. The copy has a time limit of its own. Raises `ChildExited`.
+        """
+        self.send(question)
+        pieces: list[bytes] = []
+        while True:
+            while (received := self._take_frame()) is None:
+                self._read()
+            kind, status, body = received
+            if kind == FrameKind.ANSWER:
+                return None if status else b"".join(pieces)
+            if kind == FrameKind.PIECE:
+                pieces.append(body)
 
     def note_idle(self) -> None:
         """Tell the watchdog that all goroutines wait for something."""

@@ -11,6 +11,7 @@ from labs.simulation.go_process import GoProcess
 from labs.simulation.network import SimProcess
 from labs.simulation.sim_cluster import SimCluster
 from labs.traces.message_shapes import loaded_shapes
+from labs.traces.variables import Unreadable, Value
 
 BUSY_LOOP_SECONDS: Final = 1.0
 """If a test runs out of time, a loop is reported that has kept a server busy for this many virtual seconds."""
@@ -75,6 +76,12 @@ class GoCluster(SimCluster):
 
     def memory(self, name: str) -> int:
         return self._processes[name].heap()
+
+    def variables(self, name: str) -> Value:
+        """Return a copy of a running server's fields. This calls none of its code. Raises `Unreadable`."""
+        if name not in self._processes:
+            raise Unreadable("it has not started yet")
+        return self._processes[name].variables()
 
     async def snapshot(self, name: str) -> Snapshot:
         """Return only whether the server is running, paused or killed, as for a real process in Go.

@@ -16,6 +16,7 @@ from typing import Any, Final, NoReturn
 
 import msgspec
 
+from common import platforms
 from common.snapshot import Task
 from common.wire import LOST, Request, ResponseFrame, request_frame, response_frame
 from labs.cluster import log_warnings
@@ -29,6 +30,7 @@ from labs.simulation.event_loop import SimHandle
 from labs.simulation.go_child import ChildExited, ChildHung, FrameKind, GoChild, encode_frame
 from labs.simulation.network import ENCODED_NONE, NORMAL_DELAY_RANGE, Network, SimCall, SimProcess
 from labs.traces.events import EventData
+from labs.traces.variables import Unreadable, Value
 
 MIN_SLEEP_NS: Final = 1_000_000
 """An idle process sleeps for at least this many nanoseconds, as on Linux.
@@ -56,6 +58,7 @@ _ERROR: Final = re.compile(r"^(panic|fatal error): .*?(?=\n\n|\n\[signal |\Z)", 
 _read_call = msgspec.msgpack.Decoder(tuple[Any, Any, msgspec.Raw]).decode
 _read_response = msgspec.msgpack.Decoder(ResponseFrame).decode
 _read_lock = msgspec.msgpack.Decoder(tuple[str, str]).decode
+_read_variables = msgspec.msgpack.Decoder(Value).decode
 
 
 @cache
@@ -91,6 +94,9 @@ class GoProcess(SimProcess):
         self._last_request = 0
         self._calls: dict[int, SimCall[Any]] = {}
         """The calls of this process that have not ended yet, by their number."""
+        self._is_in_step = False
+        self._variables: Value | None = None
+        """The variables, if they have been read since the latest step."""
 
     def start(self, role: str, arguments: dict[str, Any]) -> None:
         """Start the program, and run its first step."""
@@ -189,6 +195,30 @@ class GoProcess(SimProcess):
         size, _ = self._exchange(encode_frame(FrameKind.HEAP))
         return size
 
+    def variables(self) -> Value:
+        """Return a copy of the server's fields. This has no effect on the run. Raises `Unreadable`."""
+        if not platforms.LINUX:
+            raise Unreadable("reading the variables of Go needs Linux")
+        if self._child is None:
+            raise Unreadable("it is not running")
+        if self._is_in_step:
+            raise Unreadable("it is in the middle of a step")
+        if self._variables is None:
+            self._variables = self._ask_for_variables(self._child)
+        if not (self._variables.text or self._variables.parts):
+            raise Unreadable("it has not registered its server yet")
+        return self._variables
+
+    def _ask_for_variables(self, child: GoChild) -> Value:
+        try:
+            with determinism_guard.suspended():
+                encoded = child.ask_copy(encode_frame(FrameKind.VARIABLES, START_TIME_NS))
+        except ChildExited:  # the next step reports that
+            raise Unreadable("it is not running") from None
+        if not encoded:
+            raise Unreadable("the copy of its process that reads them has failed")
+        return _read_variables(encoded)
+
     def _goroutines_in(self, text: str) -> list[Task]:
         return goroutine_stacks.with_source_lines(goroutine_stacks.goroutines(text), Path(self._program.folder))
 
@@ -203,6 +233,7 @@ class GoProcess(SimProcess):
         child = self._child
         if child is None:
             return 0, b""
+        self._is_in_step, self._variables = True, None
         with determinism_guard.suspended():  # otherwise the guard would think that a server in Python blocks the loop
             try:
                 child.send(frames)
@@ -211,6 +242,8 @@ class GoProcess(SimProcess):
                 self._report_crash()
             except ChildHung as hangs:
                 self._report_hang(child.last_stacks(), hangs.is_asleep)
+            finally:
+                self._is_in_step = False
         return 0, b""
 
     def _follow(self, child: GoChild) -> tuple[int, bytes]:

@@ -3,7 +3,6 @@
 The tests run with the installed Go. If LAB_OTHER_GO names the folder `bin` of another one, they also run with that.
 """
 
-import os
 import re
 import shutil
 from pathlib import Path
@@ -18,7 +17,7 @@ from labs.building.go_simulation_build import build_for_simulation, toolchain
 from labs.cluster.choices import LOCK_PREFIX
 from labs.course import read_course
 from labs.course.submission import commands
-from labs.go import installation, stdlib_overlay
+from labs.go import stdlib_overlay
 from labs.simulation import go_child
 from tests import simulating
 from tests.go.restless import races
@@ -33,29 +32,18 @@ SOURCES = (
 )
 
 
-@pytest.fixture(scope="module", params=["installed", "other"], autouse=True)
-def version(request):
-    with pytest.MonkeyPatch.context() as patch:
-        if request.param == "other":
-            if not (other := os.environ.get("LAB_OTHER_GO")):
-                pytest.skip("LAB_OTHER_GO names no other Go")
-            patch.setenv("PATH", other, prepend=os.pathsep)
-            patch.delenv("GOROOT", raising=False)
-        yield installation.find().minor
+@pytest.fixture(scope="module", autouse=True)
+def version(go_version):
+    return go_version
 
 
 @pytest.fixture(scope="module")
-def builds(tmp_path_factory):
-    return tmp_path_factory.mktemp("builds")
-
-
-@pytest.fixture(scope="module")
-def build(version, builds, tmp_path_factory):
+def build(version, simulation_builds, tmp_path_factory):
     def build(edit=lambda folder: None):
         folder = shutil.copytree(RESTLESS, tmp_path_factory.mktemp("go") / "mine")
         (folder / "go.mod").write_text(f"module mine\ngo 1.{version}\n")  # from 1.24 on, rand.Seed does nothing
         edit(folder)
-        return build_for_simulation(commands(read_course(""), folder)[PACKAGE], builds)
+        return build_for_simulation(commands(read_course(""), folder)[PACKAGE], simulation_builds)
 
     return build
 
@@ -396,10 +384,10 @@ last: goto last
         ),
     ],
 )
-def test_a_go_that_does_not_fit_is_refused(monkeypatch, builds, edit, why):
+def test_a_go_that_does_not_fit_is_refused(monkeypatch, simulation_builds, edit, why):
     monkeypatch.setattr(stdlib_overlay, "PATCHES", (*stdlib_overlay.PATCHES, edit))
     with pytest.raises(NotBuilt, match=rf"the simulation does not work with go1\..*{why}.*Use --world process"):
-        toolchain(builds)
+        toolchain(simulation_builds)
 
 
 def test_the_doctor_tries_the_simulation_and_shows_progress(monkeypatch, version):

@@ -157,6 +157,7 @@ type getter interface {
 var withoutAppend string
 
 func serveClerk(ck getter) {
+	node.Watch(ck)
 	handle("Get", func(key string) record {
 		var value string
 		alone(func() { value = ck.Get(key) })

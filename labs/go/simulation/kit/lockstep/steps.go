@@ -30,6 +30,7 @@ const (
 	links      = 'K' // the names of the servers that a dial reaches from now on
 	goroutines = 'G' // asks for the stacks of all goroutines
 	heap       = 'H' // asks for the size of the heap
+	state      = 'V' // asks for the variables of the solution. `number` is the time at which the run began.
 	findLoop   = 'W' // if a goroutine is busy in the next step, report its loop
 )
 
@@ -46,6 +47,7 @@ const (
 	exits   = 'X' // the program calls os.Exit(number). The body is the goroutine's stack.
 	refuses = 'F' // it does what no seed can repeat. The body says what, and then has the stack.
 	loops   = 'O' // a goroutine is in a busy loop. The body is its stack.
+	piece   = 'Z' // a piece of the variables. An answer follows the last one.
 	answer  = 'A' // the answer to a question, in both directions
 )
 
@@ -112,6 +114,10 @@ func beginStep() {
 		kind, now := readHeader()
 		if kind == goroutines {
 			answerWithStacks()
+			continue
+		}
+		if kind == state {
+			answerWithVariables(now)
 			continue
 		}
 		if kind == findLoop {

@@ -20,6 +20,7 @@ func init() {
 	role("viewserver", func(struct{}) {
 		// A further parameter is a channel that ends the server. It is nil, so it never closes.
 		vs := asViewServer(construct(viewservice.StartServer, node.Name))
+		node.Watch(vs)
 		handle("Ping", func(me string, viewnum uint) any {
 			var reply viewservice.PingReply
 			err := vs.Ping(&viewservice.PingArgs{Me: me, Viewnum: viewnum}, &reply)

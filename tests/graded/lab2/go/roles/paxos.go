@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 
+	"labs/kit/internal/node"
 	"labs/paxos"
 )
 
@@ -13,6 +14,7 @@ func init() {
 	role("paxos", func(args struct{ Peers []string }) {
 		// The original course has a third parameter, which is nil for a peer without a service on top.
 		px := construct(paxos.Make, args.Peers, indexIn(args.Peers)).(*paxos.Paxos)
+		node.Watch(px)
 		handle("Start", func(seq int, value string) record { px.Start(seq, valueOf(value)); return done })
 		handle("Status", func(seq int) any { return status(px, seq) })
 		handle("DoneUpTo", func(seq int) record { px.Done(seq); return done })

@@ -5,6 +5,7 @@ package main
 import (
 	"sync"
 
+	"labs/kit/internal/node"
 	"labs/paxosrsm"
 )
 
@@ -19,6 +20,7 @@ func init() {
 			list = append(list, op.(string))
 			return len(list) - 1
 		})
+		node.Watch(rsm)
 		handle("Submit", func(op string) record { return record{"Place", rsm.Submit(op)} })
 		handle("GetApplied", func() record {
 			mu.Lock()

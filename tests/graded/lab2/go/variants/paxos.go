@@ -5,11 +5,15 @@ package main
 //lab:if paxos \) Status\(\w{1,80} int\) \((\w{1,80} )?bool,
 //lab:unless paxos ^type PaxosImpl struct
 
-import "labs/paxos"
+import (
+	"labs/kit/internal/node"
+	"labs/paxos"
+)
 
 func init() {
 	role("paxos", func(args struct{ Peers []string }) {
 		px := construct(paxos.Make, args.Peers, indexIn(args.Peers)).(*paxos.Paxos)
+		node.Watch(px)
 		handle("Start", func(seq int, value string) record { px.Start(seq, value); return done })
 		handle("Status", func(seq int) record { return status(px, seq) })
 		handle("DoneUpTo", func(seq int) record { px.Done(seq); return done })

@@ -41,6 +41,7 @@ func init() {
 		me := indexIn(args.Peers)
 		px := construct(paxos.Make, args.Peers, me)
 		rsm := construct(paxosrsm.MakeRSM, me, px, apply, equals).(*paxosrsm.PaxosRSM)
+		node.Watch(rsm)
 
 		var submitted atomic.Int64
 		handle("Submit", func(text string) any {

@@ -1,0 +1,183 @@
+"""A look inside a simulated server in Go: its variables, and the lines that it has run.
+
+The tests run with the installed Go. If LAB_OTHER_GO names the folder `bin` of another one, they also run with that.
+"""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from common import platforms
+from common.protocol import Get, Ping
+from labs.building.go_simulation_build import build_for_simulation
+from labs.course import read_course
+from labs.course.submission import commands
+from labs.simulation import go_child
+from labs.traces import variables
+from labs.traces.variables import Unreadable, Value, changes
+from tests import simulating
+
+pytestmark = [pytest.mark.slow, pytest.mark.needs("go")]
+needs_linux = pytest.mark.skipif(not platforms.LINUX, reason="only Linux can read the variables")
+
+INSIDE = Path(__file__).parent / "inside"
+PACKAGE = "lab1_pbservice"
+
+
+@pytest.fixture(scope="module")
+def program(go_version, simulation_builds):
+    return build_for_simulation(commands(read_course(""), INSIDE)[PACKAGE], simulation_builds)
+
+
+def run(scenario, program):
+    outcome = simulating.run(scenario, PACKAGE, go=program)
+    assert outcome.status == "passed", outcome.message
+    return outcome
+
+
+def states(program, *pings):
+    """Return the variables of a server at its start, and after each Ping. The first Ping comes after two seconds."""
+    found = []
+
+    async def scenario(cluster):
+        await cluster.start("viewserver", "vs")
+        found.append(cluster.variables("vs"))
+        await cluster.sleep(2)
+        for ping in pings:
+            await cluster.call("vs", ping)
+            found.append(cluster.variables("vs"))
+
+    run(scenario, program)
+    return found
+
+
+def text_of(value):
+    if value is None or value.kind == "scalar":
+        return value and value.text
+    return f"{value.text}{{{', '.join(f'{key}: {text_of(part)}' for key, part in value.parts.items())}}}"
+
+
+def count(value):
+    return 1 + sum(map(count, value.parts.values()))
+
+
+# --- variables -------------------------------------------------------------------------------------------------------
+
+
+@needs_linux
+def test_the_variables_are_the_fields_of_the_server_as_go_writes_them(program):
+    (state,) = states(program)
+    texts = {name: text_of(part) for name, part in state.parts.items()}
+    assert re.fullmatch(r"map\[\*Op\]int\{\(\*Op\)\(0x\w+\): \d, \(\*Op\)\(0x\w+\): \d\}", texts.pop("byOp"))
+    assert (state.text, state.kind, state.parts["seen"].kind) == ("ViewServer", "record", "set")
+    assert texts == {
+        "mu": "unlocked",
+        "rw": "unlocked",
+        "peer": "*Peer{ballot: 7}",
+        "id": "4611686018427387905",
+        "view": 'View{Viewnum: 0, Primary: "", Backup: ""}',
+        "log": r'map[int]any{-1: nil, 2: 5, 3: int64(5), 4: (*Op)(nil), 5: []uint8("\xff\n"), '
+        '6: *errorString{s: "lost"}, 7: <*Server>, 9: *Op{key: "a"}, 10: Op{key: "a"}, 100: Err("OK")}',
+        "seen": 'map[string]struct {}{"a": "a", "b": "b"}',
+        "missing": "nil",
+        "byView": 'map[View]bool{View{9, "b", ""}: false, View{10, "a", ""}: true}',
+        "queue": "<chan int, len 0, cap 5>",
+        "lastPing": "Time{}",
+        "never": "Time{}",
+        "timeout": "1.5s",
+        "shared": 'Map{"key": 1}',
+        "count": "0",
+        "isDead": "false",
+        "latest": 'Op{key: "b"}',
+        "waiting": '*List{0: "first"}',
+        "self": "<the ViewServer above>",
+        "ring": "*link{left: <the link above>, right: nil}",
+        "text": '""',
+        "numbers": "[]int{}",
+        "tables": "[]map[int]int{}",
+    }
+
+
+@needs_linux
+def test_only_the_variables_that_a_step_has_set_differ(program):
+    found = {each.path: text_of(each.new) for each in changes(*states(program, Ping("change", 0)))}
+    assert re.fullmatch(r"Time\(2\.0\d\d\d s\)", found.pop("lastPing"))
+    assert found == {
+        "mu": "locked",
+        "rw": "locked for reading",
+        "view.Primary": '"p"',
+        "log[2]": None,
+        "queue": "<chan int, len 1, cap 5>",
+        "count": "3",
+        "isDead": "true",
+        "numbers[0]": "4",
+    }
+
+
+@needs_linux
+def test_a_long_string_is_cut_between_characters_and_shows_a_change_in_its_middle(program):
+    _, one, other = (state.parts["text"].text for state in states(program, Ping("text", 65), Ping("text", 66)))
+    assert one != other
+    assert re.fullmatch(r'"€+"…"€+" \(3001 bytes, checksum \w+\)', one)
+    assert len(one) < variables.MAX_STRING_LENGTH
+
+
+@needs_linux
+def test_a_large_state_keeps_its_last_entries_and_all_sizes(program, monkeypatch):
+    # With these settings, the watchdog would take the wait for the copy for a hang.
+    async def scenario(cluster):
+        await cluster.start("viewserver", "vs")
+        await cluster.call("vs", Ping("grow", 10_000))
+        with monkeypatch.context() as patch:
+            patch.setattr(go_child, "WATCHDOG_INTERVAL", 0.001)
+            patch.setattr(go_child, "MAX_POLLS_ASLEEP", 0)
+            cluster._processes["vs"]._child.note_idle()
+            found.append(cluster.variables("vs"))
+
+    found = []
+    run(scenario, program)
+    numbers, tables = found[0].parts["numbers"], found[0].parts["tables"]
+    last = [str(number) for number in range(10_000 - variables.MAX_ENTRIES, 10_000)]
+    assert list(numbers.parts) == list(tables.parts["0"].parts) == last
+    assert {each.size for each in (numbers, *tables.parts.values())} == {10_000}
+    assert variables.MAX_VALUES <= count(found[0]) < variables.MAX_VALUES + 2 * variables.MAX_ENTRIES
+
+
+@needs_linux
+def test_a_graph_with_countless_paths_is_cut(program):
+    _, state = states(program, Ping("tangle", 0))
+    assert count(state) < 2 * variables.MAX_VALUES
+    assert state.parts["text"] == Value('""')
+
+
+@needs_linux
+def test_a_clerk_has_variables_and_independent_objects_are_fields(program):
+    async def scenario(cluster):
+        await cluster.start("clerk", "ck", viewserver="vs")
+        await cluster.start("pbserver", "pb", viewserver="vs")
+        await cluster.call("ck", Get("a"))
+        assert text_of(cluster.variables("ck")) == "Clerk{gets: 1}"
+        assert text_of(cluster.variables("pb")) == "{Front: *Front{requests: 1}, Store: *Store{keys: 2}}"
+
+    run(scenario, program)
+
+
+@needs_linux
+def test_a_server_without_readable_variables_says_why(program, monkeypatch):
+    async def scenario(cluster):
+        def reason(name):
+            with pytest.raises(Unreadable) as error:
+                cluster.variables(name)
+            return str(error.value)
+
+        assert reason("vs") == "it has not started yet"
+        await cluster.start("pbserver", "unfinished", viewserver="vs")
+        assert reason("unfinished") == "it has not registered its server yet"
+        await cluster.kill("unfinished")
+        assert reason("unfinished") == "it is not running"
+        with monkeypatch.context() as patch:
+            patch.setattr(platforms, "LINUX", False)
+            assert "needs Linux" in reason("unfinished")
+
+    run(scenario, program)
