@@ -3,12 +3,15 @@
 The first has no code of the submission. It fills Go's cache, which all submissions share, and makes the helper
 `kit/prepare`. If this build or the helper's check fails, then this version of Go does not fit. The second build makes
 the servers, after the helper has added hooks to the submission's loops and locks.
+
+`lab show` builds the servers once more, with a further hook that notes each line. Only it does, because the compiler
+then lays out memory in another way, which can change a long run.
 """
 
 import json
 import re
 import subprocess
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -17,10 +20,11 @@ from typing import Final, NamedTuple
 from labs.building import source_copy
 from labs.building.build_definition import LOCALE, Build, BuildFailed, NotBuilt
 from labs.building.run_build import ProgressCallback, ensure_built, ignore_progress
+from labs.course import given_files
 from labs.course.submission import SubmissionCommand
 from labs.go import go_submission, installation, stdlib_overlay
 from labs.go.go_build import BUILD_ENVIRONMENT, BUILD_TAGS, OVERLAY_FOLDER, SERVER_COMMAND
-from labs.go.simulated_program import GoProgram, environment
+from labs.go.simulated_program import MAX_LINES, GoProgram, NumberedFile, environment
 from labs.support import awake_clock
 
 HELPER_TIMEOUT: Final = 60.0
@@ -86,15 +90,22 @@ def toolchain(
 
 
 def build_for_simulation(
-    command: SubmissionCommand, builds: Path | None = None, announce: ProgressCallback = ignore_progress
+    command: SubmissionCommand,
+    builds: Path | None = None,
+    announce: ProgressCallback = ignore_progress,
+    with_lines: bool = False,
 ) -> GoProgram:
-    """Build a submission for the Go kit, once for each version. Raises `BuildFailed` and `NotBuilt`."""
+    """Build a submission for the Go kit, once for each version. Raises `BuildFailed` and `NotBuilt`.
+
+    `with_lines` makes the program note which lines of the user's files run.
+    """
     usual = Build.of(command, is_trusted=True)
     files = {name: file.content for name, file in usual.copy.files.items()}
     tools = toolchain(builds, announce, command.go_chosen_in(is_trusted=True))
     own = {name: text for name, text in files.items() if name.suffix == ".go" and name.parts[0] != "kit"}
     files = go_submission.kit_for_simulation() | files
-    replaced = tools.library | _with_hooks(tools.helper, own)
+    numbered = _numbered_files(command, own) if with_lines else {}
+    replaced = tools.library | _with_hooks(tools.helper, own, numbered)
     copy = _copy(files, replaced)
     words = (*_BUILD_COMMAND, "-o", SERVER_COMMAND[0], "./kit/main")
     build = replace(usual, words=words, environment=_ENVIRONMENT, copy=copy, announcement="Building for the simulation")
@@ -104,7 +115,30 @@ def build_for_simulation(
         # The hooks have moved the columns. A build without them raises the same errors at their true places.
         ensure_built(replace(build, copy=_copy(files, tools.library)), builds, ignore_progress)
         raise
-    return GoProgram(str(folder), tools.version, command.parameters())
+    return GoProgram(str(folder), tools.version, command.parameters(), list(numbered.values()))
+
+
+def _numbered_files(command: SubmissionCommand, files: Mapping[Path, bytes]) -> dict[Path, NumberedFile]:
+    """Number the lines of those files that the user has handed in, by their paths in the build."""
+    numbered = {}
+    offset = 0
+    for name, text in files.items():
+        end = offset + text.count(b"\n") + 1
+        if end < MAX_LINES and (file := _users_file(command, name)):
+            numbered[name] = NumberedFile(str(file), offset)
+            offset = end
+    return numbered
+
+
+def _users_file(command: SubmissionCommand, name: Path) -> Path | None:
+    """Return the user's file from which a file of the build was made. Return None if the course has given it."""
+    used = command.folder / name
+    file = given_files.origin(used).absolute()
+    try:
+        is_own = file.is_relative_to(command.origin or command.folder) and file.read_bytes() == used.read_bytes()
+    except OSError:
+        return None
+    return file if is_own else None
 
 
 def _does_not_fit(name: str, why: str) -> str:
@@ -135,14 +169,16 @@ def _check(helper: Path) -> None:
         raise stdlib_overlay.PatchFailed("the seed does not decide how a small test program runs")
 
 
-def _with_hooks(helper: Path, files: dict[Path, bytes]) -> dict[Path, bytes]:
-    """Return these files with the hooks that the helper adds to their loops and locks. Raises `NotBuilt`."""
+def _with_hooks(helper: Path, files: dict[Path, bytes], numbered: Mapping[Path, NumberedFile]) -> dict[Path, bytes]:
+    """Return these files with hooks in their loops and locks, and in each line of the `numbered`. Raises `NotBuilt`."""
     try:
         with TemporaryDirectory() as scratch:
             copies = {name: Path(scratch, f"{number}.go") for number, name in enumerate(files)}
             for name, copy in copies.items():
                 copy.write_bytes(files[name])
-            _run(helper, [str(copy) for copy in copies.values()], seed=0)
+            if numbered:
+                _run(helper, ["lines", *(f"{file.offset}:{copies[name]}" for name, file in numbered.items())], seed=0)
+            _run(helper, ["hooks", *map(str, copies.values())], seed=0)
             return {name: copy.read_bytes() for name, copy in copies.items()}
     except (OSError, subprocess.SubprocessError) as error:
         raise NotBuilt(f"cannot prepare the source for the simulation: {error}") from None

@@ -1,11 +1,22 @@
 """A Go program that was built for the simulation, and how it is started."""
 
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import msgspec
 
 START_TIME_NS: Final = 1_800_000_000 * 10**9
 """The clock of a program when a run begins, in nanoseconds since 1970."""
+MAX_LINES: Final = 1 << 18
+"""A program can note this many different lines, as in `kit/lines`."""
+
+
+class NumberedFile(NamedTuple):
+    """A file whose lines a program notes when they run."""
+
+    path: str
+    """The absolute path of the user's own file."""
+    offset: int
+    """The program's number for line n is `offset + n`."""
 
 
 class GoProgram(msgspec.Struct):
@@ -17,6 +28,8 @@ class GoProgram(msgspec.Struct):
     """The version of Go, such as "go1.22.9 linux/amd64". A seed repeats a run only with the same version."""
     parameters: dict[str, Any] = {}
     """The values of `cluster.parameters` that follow from the skeleton with which the solution was written."""
+    numbered_files: list[NumberedFile] = []
+    """Only a build with lines has any. They are in the order of their offsets."""
 
 
 def environment(seed: int, now: int = START_TIME_NS, lives: int = 0) -> dict[str, str]:

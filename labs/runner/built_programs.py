@@ -78,10 +78,15 @@ class ProgramCache:
         return program._replace(command=built, warning=warning, parameters=command.parameters())
 
 
-def simulated_program(options: TestOptions, package: str, announce: ProgressCallback) -> GoProgram | None:
-    """Build a lab in Go for the simulation. Return None for other languages. Raises `BuildFailed` and `NotBuilt`."""
+def simulated_program(
+    options: TestOptions, package: str, announce: ProgressCallback, with_lines: bool = False
+) -> GoProgram | None:
+    """Build a lab in Go for the simulation. Return None for other languages. Raises `BuildFailed` and `NotBuilt`.
+
+    `with_lines` makes a second program, for `GoProcess.lines_run`. Compare its digest: a long run may differ.
+    """
     command = _command(options, package)
-    return build_for_simulation(command, options.builds, announce) if command and command.kit else None
+    return build_for_simulation(command, options.builds, announce, with_lines) if command and command.kit else None
 
 
 def _command(options: TestOptions, package: str) -> SubmissionCommand | None:

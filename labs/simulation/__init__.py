@@ -7,6 +7,7 @@
   takes turns with the event loop.
 * `python_variables`: Copies the variables of a server in Python, without calling its code. `python_roots` finds them,
   `python_objects` looks into objects, and `python_scalars` formats the values that have no parts.
+* `go_lines`: Reads which lines such a server has run.
 * `job`: A test with its seeds and settings.
 * `one_run`: Runs a job with one seed.
 * `worker_pool`, `worker`: Run many seeds in child processes. `worker_pool` is the harness's part, and `worker` the

@@ -93,7 +93,10 @@ def encode_frame(kind: FrameKind, number: int = 0, body: bytes = b"") -> bytes:
 class GoChild:
     """The running program of a Go server. It ends when `stop` is called, or when the simulation's process ends."""
 
-    def __init__(self, words: Sequence[str], folder: str, environment: Mapping[str, str]) -> None:
+    def __init__(
+        self, words: Sequence[str], folder: str, environment: Mapping[str, str], descriptors: Sequence[int] = ()
+    ) -> None:
+        """The process inherits the open files in `descriptors`."""
         with determinism_guard.suspended():
             self._process = subprocess.Popen(
                 words,
@@ -103,6 +106,7 @@ class GoChild:
                 stdout=subprocess.PIPE,
                 stderr=subprocess.STDOUT,
                 bufsize=0,
+                pass_fds=descriptors,
             )
         assert self._process.stdin
         assert self._process.stdout

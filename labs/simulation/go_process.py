@@ -28,6 +28,7 @@ from labs.simulation.busy_loops import GO_LOOP_HINT, runaway
 from labs.simulation.errors import NotSimulated, SimulationError
 from labs.simulation.event_loop import SimHandle
 from labs.simulation.go_child import ChildExited, ChildHung, FrameKind, GoChild, encode_frame
+from labs.simulation.go_lines import LineTable
 from labs.simulation.network import ENCODED_NONE, NORMAL_DELAY_RANGE, Network, SimCall, SimProcess
 from labs.traces.events import EventData
 from labs.traces.variables import Unreadable, Value
@@ -80,6 +81,7 @@ class GoProcess(SimProcess):
         """From this time on, a busy loop ends the run."""
         self._program = program
         self._child: GoChild | None = None
+        self._line_table: LineTable | None = None
         self._lateness = Random(f"{world.seed} {name} {incarnation} locks")
         self._late_until = 0.0
         self._due = 0
@@ -100,13 +102,22 @@ class GoProcess(SimProcess):
 
     def start(self, role: str, arguments: dict[str, Any]) -> None:
         """Start the program, and run its first step."""
-        words = [*go_build.SERVER_COMMAND, role, self.name, "", json.dumps(arguments)]
         settings = environment(self.host.random.getrandbits(64), self._now(), self.host.lives)
         try:
-            self._child = GoChild(words, self._program.folder, settings)
+            shared = self._open_line_table()
+            words = [*go_build.SERVER_COMMAND, role, self.name, str(shared[0]) if shared else "", json.dumps(arguments)]
+            self._child = GoChild(words, self._program.folder, settings, shared)
         except OSError as error:
             self._halt(NotSimulated(f"this machine cannot start {self.name}: {error}"))
         self._exchange(self._find_loop() + self._links())
+
+    def _open_line_table(self) -> list[int]:
+        """Return the descriptors that the process needs: that of its table, if the program notes its lines."""
+        if not self._program.numbered_files:
+            return []
+        with determinism_guard.suspended():
+            self._line_table = LineTable(self._program.numbered_files)
+        return [self._line_table.descriptor]
 
     def end(self) -> None:
         self.stop_child()
@@ -116,7 +127,10 @@ class GoProcess(SimProcess):
     def stop_child(self) -> int:
         """End the real process, and return its exit status."""
         child, self._child = self._child, None
-        return child.stop() if child else 0
+        status = child.stop() if child else 0
+        if self._line_table is not None:
+            self._line_table.close()
+        return status
 
     # --- events ------------------------------------------------------------------------------------------------------
 
@@ -194,6 +208,13 @@ class GoProcess(SimProcess):
         """Return the total size of all objects that are in use, in bytes."""
         size, _ = self._exchange(encode_frame(FrameKind.HEAP))
         return size
+
+    def lines_run(self) -> list[tuple[str, int]]:
+        """Return the user's file and the number of each line that has run since the last call, in order of first runs.
+
+        This also works after a panic or an endless loop. The list is empty unless the program was built with lines.
+        """
+        return self._line_table.take() if self._line_table else []
 
     def variables(self) -> Value:
         """Return a copy of the server's fields. This has no effect on the run. Raises `Unreadable`."""

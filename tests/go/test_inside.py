@@ -4,6 +4,7 @@ The tests run with the installed Go. If LAB_OTHER_GO names the folder `bin` of a
 """
 
 import re
+import shutil
 from pathlib import Path
 
 import pytest
@@ -11,7 +12,7 @@ import pytest
 from common import platforms
 from common.protocol import Get, Ping
 from labs.building.go_simulation_build import build_for_simulation
-from labs.course import read_course
+from labs.course import given_files, read_course
 from labs.course.submission import commands
 from labs.simulation import go_child
 from labs.traces import variables
@@ -28,6 +29,11 @@ PACKAGE = "lab1_pbservice"
 @pytest.fixture(scope="module")
 def program(go_version, simulation_builds):
     return build_for_simulation(commands(read_course(""), INSIDE)[PACKAGE], simulation_builds)
+
+
+@pytest.fixture(scope="module")
+def program_with_lines(go_version, simulation_builds):
+    return build_for_simulation(commands(read_course(""), INSIDE)[PACKAGE], simulation_builds, with_lines=True)
 
 
 def run(scenario, program):
@@ -181,3 +187,71 @@ def test_a_server_without_readable_variables_says_why(program, monkeypatch):
             assert "needs Linux" in reason("unfinished")
 
     run(scenario, program)
+
+
+# --- lines -----------------------------------------------------------------------------------------------------------
+
+
+def comments_of(lines):
+    """Return the comments of those lines that are in lines.go."""
+    file = INSIDE / "src/viewservice/lines.go"
+    source = file.read_text().split("\n")
+    return ", ".join(source[number - 1].partition(" // ")[2] for path, number in lines if path == str(file))
+
+
+@pytest.mark.parametrize(
+    ("ping", "expected"),
+    [
+        (Ping("branch", 0), "branch, if, then, switch, case 0, fallthrough, case 1, select, nothing"),
+        (Ping("branch", 1), "branch, if, else if, second, switch, case 1, select, nothing"),
+        (Ping("branch", 2), "branch, if, else if, else, third, switch, default, return"),
+        (Ping("jump", 3), "jump, for, range, continue, goto, last, sign, negative, positive, one"),
+    ],
+)
+def test_each_line_that_has_run_is_reported_once_and_in_order(program_with_lines, ping, expected):
+    async def scenario(cluster):
+        await cluster.start("viewserver", "vs")
+        process = cluster.network.processes["vs"]
+        assert {path for path, _ in process.lines_run()} == {str(INSIDE / "src/viewservice/server.go")}
+        for _ in range(2):
+            await cluster.call("vs", ping)
+            assert comments_of(process.lines_run()) == expected
+            assert process.lines_run() == []
+
+    run(scenario, program_with_lines)
+
+
+@pytest.mark.parametrize(("action", "expected"), [("panic", "crash, nil map"), ("loop", "loop, forever, turn")])
+def test_the_lines_of_a_panic_or_an_endless_loop_outlast_the_process(program_with_lines, action, expected):
+    processes = []
+
+    async def scenario(cluster):
+        await cluster.start("viewserver", "vs")
+        processes.append(cluster.network.processes["vs"])
+        await cluster.call("vs", Ping(action, 0), timeout=None)
+
+    assert simulating.run(scenario, PACKAGE, go=program_with_lines, limit=1.1).status == "failed"
+    assert comments_of(processes[-1].lines_run()) == expected
+    assert processes[-1].lines_run() == []
+
+
+def test_the_usual_build_has_no_lines_and_the_same_run(program, program_with_lines):
+    lines = []
+
+    async def scenario(cluster):
+        await cluster.start("viewserver", "vs")
+        await cluster.call("vs", Ping("jump", 3))
+        lines.append(cluster.network.processes["vs"].lines_run())
+
+    assert run(scenario, program).sim.digest == run(scenario, program_with_lines).sim.digest
+    assert [bool(each) for each in lines] == [False, True]
+
+
+def test_files_that_the_course_has_given_have_no_lines(go_version, simulation_builds, tmp_path):
+    mine = shutil.copytree(INSIDE / "src/viewservice", tmp_path / "src/viewservice")
+    (mine / "server.go").write_text("package viewservice // the tests use the given file instead\n")
+    given = {PACKAGE: given_files.GivenFiles(INSIDE, ("lines.go",))}
+    folder = given_files.combined(given, tmp_path, [PACKAGE])
+    command = commands(read_course(""), folder)[PACKAGE]._replace(origin=tmp_path)
+    program = build_for_simulation(command, simulation_builds, with_lines=True)
+    assert [file.path for file in program.numbered_files] == [str(mine / "lines.go")]

@@ -10,6 +10,7 @@ from pathlib import Path
 import psutil
 import pytest
 
+from common import platforms
 from common.protocol import GetView, Ping
 from labs import doctor
 from labs.building import BuildFailed, NotBuilt, run_build
@@ -39,11 +40,11 @@ def version(go_version):
 
 @pytest.fixture(scope="module")
 def build(version, simulation_builds, tmp_path_factory):
-    def build(edit=lambda folder: None):
+    def build(edit=lambda folder: None, with_lines=False):
         folder = shutil.copytree(RESTLESS, tmp_path_factory.mktemp("go") / "mine")
         (folder / "go.mod").write_text(f"module mine\ngo 1.{version}\n")  # from 1.24 on, rand.Seed does nothing
         edit(folder)
-        return build_for_simulation(commands(read_course(""), folder)[PACKAGE], simulation_builds)
+        return build_for_simulation(commands(read_course(""), folder)[PACKAGE], simulation_builds, with_lines=with_lines)
 
     return build
 
@@ -128,13 +129,15 @@ def test_a_seed_repeats_with_contention_and_garbage_whether_or_not_it_is_recorde
     assert run(restless, 2).sim.digest != first.sim.digest
 
 
-def test_a_look_at_the_goroutines_changes_nothing(run):
+def test_a_look_at_the_goroutines_and_the_variables_changes_nothing(run):
     def digest(looks):
         async def scenario(cluster):
             await cluster.start("viewserver", "work")
             for _ in range(30):
                 await cluster.sleep(0.03)
                 assert not looks or len(cluster.snapshot_now("work").tasks) >= 6
+                if looks and platforms.LINUX:
+                    assert "sum" in cluster.variables("work").parts
                 await cluster.call("work", GetView())
             assert not (await cluster.snapshot("work")).tasks, "graded tests would take it for Python"
 
@@ -356,6 +359,8 @@ func (b *box[T]) odd(c chan int) int {
     if b.mu.Lock(); true { defer b.mu.Unlock() }
     switch { case true: b.mu.Lock(); fallthrough; default: go b.mu.Lock() }
     select { case <-c: b.mu.Lock() }
+    if len(c) > 0 {}else if false {one:two:for { break two; goto one }}else if true {goto none;none:}
+    kind: switch any(c).(type) { case int:break kind;default:}
 outer:
     for { for {b.mu.Lock()
         if len(c) > 0 { continue outer }
@@ -364,7 +369,7 @@ end: b.mu.Lock()
 last: goto last
 }
 """
-    program = build(lambda folder: (folder / "src/viewservice/odd.go").write_text(text))
+    program = build(lambda folder: (folder / "src/viewservice/odd.go").write_text(text), with_lines=True)
     assert run(doing("spin"), go=program).status == "passed"
 
 

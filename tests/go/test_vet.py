@@ -16,6 +16,7 @@ var LabAdvance func(int64)
 var LabBefore func(string, string, int)
 var LabGoroutine, LabRand func() uint64
 var LabPrints int
+var LabShare func(int32, uintptr) uintptr
 var LabWait func() int64
 """
 
@@ -38,7 +39,8 @@ def test_the_kit_and_the_roles_pass_go_vet(tmp_path, submission, packages):
         vet(tmp_path / package, go_submission.sources(command.kit, command.folder), packages)
 
 
-def test_the_kit_of_the_simulation_passes_go_vet(tmp_path):
+@pytest.mark.parametrize("system", ["linux", "darwin"])
+def test_the_kit_of_the_simulation_passes_go_vet(tmp_path, monkeypatch, system):
     """`go vet` cannot read an overlay. So each package gets stubs of the names that the overlay adds to Go."""
     files = {
         name: code.replace(b"sync.LabMutex", b"sync.Mutex") for name, code in go_submission.kit_for_simulation().items()
@@ -47,5 +49,7 @@ def test_the_kit_of_the_simulation_passes_go_vet(tmp_path):
         if b'"runtime"' in code:  # the last line keeps the import in use
             files[name] = code.replace(b"runtime.Lab", b"Lab") + b"var _ = runtime.GC\n"
     files[Path("kit/lockstep/stubs.go")] = b"package lockstep\n" + STUBS
+    files[Path("kit/lines/stubs.go")] = b"package lines\n" + STUBS
     files[Path("kit/prepare/stubs.go")] = b"package main\n" + STUBS
+    monkeypatch.setenv("GOOS", system)
     vet(tmp_path, files, "./...")

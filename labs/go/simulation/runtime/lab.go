@@ -110,3 +110,13 @@ func labIdle(now, next int64) (*g, bool) {
 	labDriver, labNext = 0, next
 	return driver, false
 }
+
+// LabShare maps a file that the harness can read, and returns its address. Unlike syscall.Mmap, it allocates nothing.
+func LabShare(descriptor int32, size uintptr) uintptr {
+	const mapShared = 1
+	address, failure := mmap(nil, size, _PROT_READ|_PROT_WRITE, mapShared, descriptor, 0)
+	if failure != 0 {
+		throw("cannot map the file for the lines that run")
+	}
+	return uintptr(address)
+}

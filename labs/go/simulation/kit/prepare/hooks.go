@@ -3,45 +3,19 @@ package main
 import (
 	"fmt"
 	"go/ast"
-	"go/parser"
 	"go/token"
-	"sort"
 )
 
 const alias = "labLockstep_"
 
-type insertion struct {
-	at   token.Pos
-	text string
-}
-
-// withHooks returns a file with the calls of kit/lockstep. All its code keeps its line, but not its column: a line
-// directive could change the meaning of its loops. A file with a syntax error stays as it is.
+// withHooks returns a file with the calls of kit/lockstep.
 func withHooks(source []byte) []byte {
-	files := token.NewFileSet()
-	file, err := parser.ParseFile(files, "", source, parser.SkipObjectResolution)
-	if err != nil {
-		return source
-	}
-	var insertions []insertion
-	for _, declaration := range file.Decls {
-		insertions = append(insertions, hooksOf(declaration, file.Name.Name+"."+nameOf(declaration))...)
-	}
-	sort.SliceStable(insertions, func(i, j int) bool { return insertions[i].at < insertions[j].at })
-	name := alias
-	if len(insertions) == 0 {
-		name = "_" // the import still makes the simulation begin before the variables of this file are set
-	}
-	imported := insertion{file.Name.End(), fmt.Sprintf("; import %s %q", name, "labs/kit/lockstep")}
-
-	var result []byte
-	copied := 0
-	for _, each := range append([]insertion{imported}, insertions...) {
-		place := files.PositionFor(each.at, false)
-		result = append(append(result, source[copied:place.Offset]...), each.text...)
-		copied = place.Offset
-	}
-	return append(result, source[copied:]...)
+	return edited(source, alias, "labs/kit/lockstep", func(_ *token.FileSet, file *ast.File) (found []insertion) {
+		for _, declaration := range file.Decls {
+			found = append(found, hooksOf(declaration, file.Name.Name+"."+nameOf(declaration))...)
+		}
+		return found
+	})
 }
 
 func hooksOf(declaration ast.Decl, name string) (found []insertion) {
@@ -74,21 +48,6 @@ func hooksOf(declaration ast.Decl, name string) (found []insertion) {
 		return true
 	})
 	return found
-}
-
-// statementsOf returns the statements directly in a node before which there is room for another one.
-func statementsOf(node ast.Node) []ast.Stmt {
-	switch node := node.(type) {
-	case *ast.BlockStmt:
-		return node.List
-	case *ast.CaseClause:
-		return node.Body
-	case *ast.CommClause:
-		return node.Body
-	case *ast.LabeledStmt:
-		return []ast.Stmt{node.Stmt}
-	}
-	return nil
 }
 
 func isLock(statement ast.Stmt) bool {

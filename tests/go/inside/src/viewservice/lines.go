@@ -24,7 +24,7 @@ func (vs *ViewServer) branch(n int) { // branch
 }
 
 func (vs *ViewServer) jump(n int) { // jump
-outer: // label
+outer:
 	for i := 0; i < n; i++ { // for
 		for range vs.seen { // range
 			continue outer // continue
@@ -32,7 +32,7 @@ outer: // label
 		vs.id = 3 // skipped
 	}
 	goto end // goto
-end: // end
+end:
 	vs.id = sign(n) // last
 }
 
