@@ -5,7 +5,7 @@ So a new fact about a run is a field here. `outcome_of` reads it from the cluste
 """
 
 from collections.abc import Sequence
-from typing import Literal, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -18,6 +18,9 @@ from labs.support.text import harmless
 from labs.traces.events import LastAnswer
 from labs.traces.findings import Finding
 from labs.traces.history import Operation
+
+TEST_LOG: Final = "test"
+"""The name under which `Outcome.logs` has the output of a simulated test itself."""
 
 
 class BusySince(NamedTuple):
@@ -100,7 +103,7 @@ class Outcome(msgspec.Struct, frozen=True, omit_defaults=True):
     answers: list[LastAnswer] = []
     """The servers' answers about their state after the test, for the trace."""
     logs: dict[str, str] = {}
-    """If the run failed, the end of each server's log. The entry `test` is the end of a simulated test's output."""
+    """If the run failed, the end of each server's log. See also `TEST_LOG`."""
     output: list[tuple[float, str, str]] = []
     """The time, server and text of each line that the servers wrote. Only recorded on request."""
     episode: str = ""

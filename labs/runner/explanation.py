@@ -123,10 +123,12 @@ class _Explainer:
         self._notify(Explaining(_EXPLAINING))
         self._record.add_shown(self._item, self._run.failed[0])
         with self._catching_errors():
-            course = self._run.options.course
+            course, show_output = self._run.options.course, self._run.options.show_output
             if recorded := attach_to_failure.recorded_run(self._failure, course):
                 header, self._trace = recorded
-                self._replace_failure(attach_to_failure.explain(self._failure, header, self._trace, course, width))
+                told, prints = attach_to_failure.explain(self._failure, header, self._trace, course, width, show_output)
+                self._replace_failure(told)
+                self._note(prints=prints)
 
     def _write_report(self) -> None:
         """Write the report about the failures. Without `--out`, leave a large report to `lab show`."""

@@ -21,6 +21,7 @@ from labs.scoring.results import (
     failures_in_order,
     summarise,
 )
+from labs.story.printed_lines import Prints
 from labs.support.exit_status import EXIT_BAD_USAGE, EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_INTERRUPTED, EXIT_PASSED
 
 
@@ -29,6 +30,8 @@ class Explanation:
     """What is known about the first failure, besides its `Failure`."""
 
     lower_fact: LowerFact | None = None
+    prints: Prints | None = None
+    """What the servers printed in the story's run. None for real processes, and for a failure without a trace."""
     reached_limit: str = ""
     """The message about a limit of the machine that has stopped a step of the explanation."""
     traceback_file: Path | None = None

@@ -77,7 +77,7 @@ class Runner:
             with nullcontext() if self._lock is None else self._lock.hold(alone=False):
                 outcomes = self.simulation.run(case, notify)
         if self.options.show_output:
-            notify(Printed(case.id, captured_output.save(case.folder, deciding(outcomes))))
+            notify(Printed(case.id, captured_output.save(case.folder, case.item.grade.title, deciding(outcomes))))
         return outcomes
 
     def _obstacle(self, case: Case) -> Outcome | None:

@@ -51,7 +51,10 @@ class Failure(msgspec.Struct, frozen=True):
     hang_report: str = msgspec.field(default="", name="stuck")
     """If a time limit was exceeded, this says which servers were waiting for which others, and which links were cut."""
     story: list[str] = []
-    """A heading, and lines that tell what happened (`labs/story`). Only the failure that is shown first has them."""
+    """A heading, and lines that tell what happened (`labs/story`). Only the failure that is shown first has them.
+
+    With `-s`, the lines that simulated servers have printed stand between them.
+    """
     table: list[str] = []
     """A heading, and the rows of the lab's state table at the end. Only the failure that is shown first has them."""
     rerun_note: str = msgspec.field(default="", name="again")

@@ -80,6 +80,8 @@ class Display:
         self._progress: dict[str, Progress] = {}
         self._output: dict[str, str] = {}
         """What the servers of a case have written. It is printed below the case's result."""
+        self._held_output: list[tuple[Attempt, str]] = []
+        """The same for simulated failures. It waits, because one of them will show the prints of another run."""
         self._finished: dict[str, Attempt | None] = {}
         self._has_announced = False
         """Whether a failure has been printed before the end of the run."""
@@ -171,6 +173,9 @@ class Display:
         server_output = self._output.pop(finished.case, "")
         if attempt is None or attempt.suite in self._unbuilt:
             return
+        if server_output and attempt.world == "sim" and attempt.failure and not attempt.failure.finding.unwritten:
+            self._held_output.append((attempt, server_output))
+            server_output = ""
         if self._live is None or server_output:
             self._print_line(attempt)
         if server_output:
@@ -279,6 +284,13 @@ class Display:
         return so_far + (f", {progress.failed} failed" if progress.failed else "")
 
     # --- after the tests ---------------------------------------------------------------------------------------------
+
+    def show_held_output(self, besides: Attempt | None) -> None:
+        """Print the output of the failures in the simulation. The last screen has that of the attempt `besides`."""
+        self.close()
+        for attempt, output in self._held_output:
+            if attempt != besides:
+                self._console.print(Text(output), soft_wrap=True)
 
     def _show_step(self, explaining: Explaining) -> None:
         if self._status is None:

@@ -1,15 +1,17 @@
 """A failure as rows of the terminal, or as an entry of a list."""
 
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
 from rich.console import Console
 from rich.text import Text
 
+from labs.cluster.outcome import TEST_LOG
 from labs.scoring.failure_headlines import headline
 from labs.scoring.results import HINT_PREFIX, Attempt, Failure, cited_rules, quoted_rule
+from labs.story.printed_lines import Prints
 from labs.support.paths import display_path, root
 
 INDENT: Final = "  "
@@ -18,6 +20,9 @@ MAX_OTHER_FAILURES: Final = 8
 """At most this many other failures are listed."""
 MAX_ROWS_PER_OTHER_FAILURE: Final = 3
 """Each of them gets at most this many rows. One is too few: the end of a message often names the cause."""
+LAST_PRINTS: Final = 4
+LAST_PRINTS_IN_DETAIL: Final = 40
+"""A failure shows this many of the last lines that the servers printed."""
 
 
 def notice(attempt: Attempt) -> Text:
@@ -27,8 +32,10 @@ def notice(attempt: Attempt) -> Text:
     return Text.assemble(("First failure so far: ", "bold red"), text)
 
 
-def format_failure(console: Console, attempt: Attempt, in_detail: bool, has_hint: bool) -> list[Text]:
-    """Return the message of a failure, its test, and its evidence. Without a story, that is the ends of the logs."""
+def format_failure(
+    console: Console, attempt: Attempt, output: list[Text], in_detail: bool, has_hint: bool
+) -> list[Text]:
+    """Return the message of a failure, its test, and its evidence. `output` is the result of `format_output`."""
     failure = attempt.failure
     assert failure
     lead, _, more = failure.message.partition("\n\n")  # a traceback, or the steps of a program
@@ -39,10 +46,32 @@ def format_failure(console: Console, attempt: Attempt, in_detail: bool, has_hint
         rows += _rows(console, f"{HINT_PREFIX} {failure.catches}", "italic", indent="")
     for paragraph in filter(None, (more, failure.hang_report)):
         rows += [Text(), *_rows(console, paragraph)]
-    rows += _section(console, failure.story)
-    if in_detail or not failure.story:
-        rows += _logs(console, failure)
-    return [*rows, *_section(console, failure.table), *_rows(console, failure.rerun_note)]
+    rows += [*_section(console, failure.story), *output, *_section(console, failure.table)]
+    return [*rows, *_rows(console, failure.rerun_note)]
+
+
+def format_output(
+    console: Console, failure: Failure, prints: Prints | None, in_detail: bool, show_output: bool
+) -> list[Text]:
+    """Return the rows about what the servers printed. Without `prints`, only the ends of their logs are known."""
+    if prints is None:
+        if in_detail or not failure.story:
+            return _logs(console, failure.logs)
+        folder = display_path(Path(failure.folder, "logs"))
+        return _unwrapped([f"What the servers printed is in {folder}"] if failure.logs else [])
+    if show_output:  # the story has the lines
+        rows = _unwrapped(prints.remarks(Path(failure.folder)))
+    else:
+        rows = format_prints(console, prints, in_detail)
+    if TEST_LOG in failure.logs and (in_detail or not failure.story):
+        rows += _logs(console, {TEST_LOG: failure.logs[TEST_LOG]})
+    return rows
+
+
+def format_prints(console: Console, prints: Prints | None, in_detail: bool) -> list[Text]:
+    """Return the last lines that the servers printed, below a heading."""
+    count = LAST_PRINTS_IN_DETAIL if in_detail else LAST_PRINTS
+    return _section(console, prints.last_rows(count, console.width - len(INDENT)) if prints else [])
 
 
 def format_test(console: Console, attempt: Attempt) -> list[Text]:
@@ -111,8 +140,13 @@ def _name(attempt: Attempt) -> str:
     return f"{display_path(root() / file)}::{name}"
 
 
-def _logs(console: Console, failure: Failure) -> list[Text]:
-    return [row for name, tail in failure.logs.items() for row in _section(console, [f"{name} wrote", tail])]
+def _logs(console: Console, logs: Mapping[str, str]) -> list[Text]:
+    return [row for name, tail in logs.items() for row in _section(console, [f"{name} wrote", tail])]
+
+
+def _unwrapped(lines: list[str]) -> list[Text]:
+    """Return a paragraph with a path or a command, which could not be copied if it were wrapped."""
+    return [Text(), *(Text(f"{INDENT}{line}") for line in lines)] if lines else []
 
 
 def _section(console: Console, lines: list[str]) -> list[Text]:

@@ -103,11 +103,15 @@ class LastScreen:
         notes = failure_text.format_notes(console, self._notes(attempt))
         if file := self._run.explanation.traceback_file:  # not wrapped, so that the path can be copied
             notes.append(Text(f"{explanation_errors.NOTE} Traceback: {display_path(file)}", "yellow"))
+        prints = self._run.explanation.prints
         if line := unimplemented_headline(failure.finding.unwritten, self._options.submission):
             start = [steps.suite(lower.suite)] if lower else steps.page(attempt.lab, attempt.stage)
-            rows = [Text(line, "bold"), *failure_text.format_test(console, attempt), *notes, Text()]
-            return rows, [*start, *steps.replay(failure)]
-        rows = failure_text.format_failure(console, attempt, in_detail, has_hint=self._options.table)
+            rows = [Text(line, "bold"), *failure_text.format_test(console, attempt), *notes]
+            if not self._options.show_output:  # `-s` has shown them, because this screen has no story
+                rows += failure_text.format_prints(console, prints, in_detail)
+            return [*rows, Text()], [*start, *steps.replay(failure)]
+        output = failure_text.format_output(console, failure, prints, in_detail, self._options.show_output)
+        rows = failure_text.format_failure(console, attempt, output, in_detail, has_hint=self._options.table)
         if in_detail:
             commands = steps.all_commands(test, failure, attempt.world, self._run.folder)
         else:

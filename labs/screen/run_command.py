@@ -39,7 +39,9 @@ def run(options: TestOptions, simplify: Simplifier | None = None) -> int:
             finished = run_suites.run(options, items, display.show)
             results = [(finished.item_of(attempts[0]), attempts) for attempts in by_test(finished.shown)]
             finished = replace(finished, changes=record.add_results(results))
+            failed = finished.failed
             finished = explain(finished, record, simplify, story_width(console), display.show)
+            display.show_held_output(besides=None if finished.explanation.prints is None else failed[0])
         LastScreen(console, finished, record).show()
         if options.coverage:
             console.out(_coverage(finished), highlight=False)

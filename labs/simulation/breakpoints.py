@@ -4,13 +4,15 @@ import pdb  # noqa: T100
 import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
-from typing import IO, Any, TextIO, cast
+from typing import IO, Any, Final, TextIO, cast
 
 from common.mistakes import NO_PROMPT, stop_timers
 from labs.course.tracebacks import caller
 from labs.simulation import determinism_guard
 from labs.simulation.errors import NotSimulated
 from labs.simulation.event_loop import SimLoop
+
+OTHER_RUN_NOTE: Final = "This is the seed's own run. The story of a failure may tell a simpler run, with other times."
 
 
 class _LineEditor:
@@ -101,6 +103,7 @@ class Breakpoints:
             keys = self._cleanup.enter_context(open(self._terminal))  # noqa: SIM115
             screen = self._cleanup.enter_context(open(self._terminal, "w"))  # noqa: SIM115
             self._cleanup.callback(sys.settrace, sys.gettrace())
+            print(OTHER_RUN_NOTE, file=screen, flush=True)
             with determinism_guard.suspended():
                 self._prompt = _Prompt(loop, keys, screen)
         self._prompt.set_trace(sys._getframe(1))

@@ -166,8 +166,8 @@ class SimProcess:
             text = "… further output is left out, until this server waits\n"
         for piece in text.splitlines(keepends=True):
             self._write(piece)
-            if self.world.recorder is not None and piece.endswith("\n"):
-                self.world.record("log", self.name, self.log[-1][_TIME_WIDTH:].rstrip())
+            if self.world.recorder is not None:
+                self.world.recorder.add_output(self.world.loop.now, self.name, piece)
 
     def mark(self, text: str) -> None:
         """Add a line of the harness to the log."""
@@ -260,10 +260,6 @@ class SimProcess:
         if len(result) > LARGE_PAYLOAD_BYTES:
             _check_length(response_frame(call.number, None, result))
         return result
-
-
-_TIME_WIDTH: Final = len(f"{0.0:10.6f} ")
-"""The length of the time at the beginning of each line of a log."""
 
 
 class SimCall(msgspec.Struct, Generic[R], eq=False):

@@ -52,5 +52,6 @@ These write the story:
 * `message_text`, `abbreviate_messages`: The text of one message, at several levels of detail.
 * `operation_lines`: The lines of operations, and the last line.
 * `lines`, `contractions`: A line, and its rows in a terminal, which are at most two.
+* `printed_lines`: What the servers printed in the story's run.
 * `table_text`: The state table. `attach_to_failure` adds it and the story to a `Failure`.
 """

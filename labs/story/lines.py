@@ -2,7 +2,7 @@
 
 import re
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final, Literal, NamedTuple
 
 from labs.story.contractions import Contractor
@@ -68,14 +68,18 @@ def with_shorter(versions: Sequence[Line]) -> Line:
 
 def rows_of(lines: Sequence[Line], columns: int = 100) -> list[str]:
     """Return the rows for a terminal of this width. Each line begins with its time in seconds."""
-    rows = []
+    return [row for rows in rows_by_line(lines, columns) for row in rows]
+
+
+def rows_by_line(lines: Sequence[Line], columns: int) -> Iterator[list[str]]:
+    """Yield the rows of each line, with those of its remarks."""
     width = _width_of_times(lines)
     for line, text in zip(lines, texts_of(lines, max(columns, USUAL_COLUMNS)), strict=True):
-        rows += _wrapped(f"{line.time:{width}.4f}", text, columns)
+        rows = _wrapped(f"{line.time:{width}.4f}", text, columns)
         for remark in line.remarks:
             short = f"^ {remark}" if fits(f"^ {remark}", width) else _cut_to_fit(f"^ {remark}", width, USUAL_COLUMNS)
             rows += _wrapped(" " * width, short, columns)
-    return rows
+        yield rows
 
 
 def texts_of(lines: Sequence[Line], columns: int) -> list[str]:

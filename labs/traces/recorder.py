@@ -48,6 +48,8 @@ class Recorder:
         self._subscribers: list[Callable[[Event], None]] = []
         self._numbers = count(1)
         self._pending: list[Event] = []
+        self._line: Event | None = None
+        """The line that a simulated server has begun to print."""
         self._start_limit = start
         self._end_limit = end
         self._start_events = self._start_bytes = 0
@@ -62,12 +64,28 @@ class Recorder:
 
     def add(self, event: Event) -> None:
         """Add an event. Lines from a server's log may come late, after events with a later time."""
+        self._end_line()
         for callback in self._subscribers:
             callback(event)
         if self.file is not None:
             self._pending.append(event)
             if len(self._pending) >= FLUSH_THRESHOLD:
                 self.flush()
+
+    def add_output(self, time: float, server: str, piece: str) -> None:
+        """Add a printed line, or a piece of one. A line without a newline ends before the next event."""
+        if self._line is None or (self._line.t, self._line.src) != (time, server):
+            self._end_line()
+            self._line = Event(time, "log", server)
+        self._line.text += piece
+        if piece.endswith("\n"):
+            self._end_line()
+
+    def _end_line(self) -> None:
+        line, self._line = self._line, None
+        if line is not None:
+            line.text = line.text.rstrip()
+            self.add(line)
 
     def subscribe(self, callback: Callable[[Event], None]) -> None:
         """Call `callback` with each event from now on, as it is added."""
@@ -118,6 +136,7 @@ class Recorder:
 
     def close(self) -> None:
         """Write the remaining events, and finish the file. Nothing can be added afterwards."""
+        self._end_line()
         self.flush()
         if self._out is None:
             return

@@ -19,6 +19,7 @@ from labs.runner.options import TestOptions as Options
 from labs.runner.parametrization import blank_attempt, cases_of
 from labs.scoring.results import Failure
 from labs.screen.last_screen import DETAILS_FILE, SCREEN_FILE, LastScreen
+from labs.story.printed_lines import PrintedLine, Prints
 from labs.support.paths import root
 from labs.traces.findings import Finding, UnwrittenCode
 
@@ -41,6 +42,7 @@ def show(tmp_path, monkeypatch):
     monkeypatch.delenv("LAB_COURSE", raising=False)
 
     def show(target, fails=lambda _: False, failure=None, world="sim", height=24, skips_the_rest=False, **chosen):
+        prints = chosen.pop("prints", None)
         options, items = Options(course=COURSE, world=world, **chosen), select(COURSE, [target])
         attempts = [blank_attempt(options, case) for case in cases_of(options, items, tmp_path)]
         for item, attempt in zip(items, attempts, strict=True):
@@ -55,7 +57,7 @@ def show(tmp_path, monkeypatch):
         run = FinishedRun(options, items, tmp_path, attempts, 1.0, changes=changes)
         if run.failed:
             lower = lower_fact(options, run.item_of(run.failed[0]), run.failed[0].failure.finding, [], record)
-            run = replace(run, explanation=Explanation(lower_fact=lower))
+            run = replace(run, explanation=Explanation(lower_fact=lower, prints=prints))
         LastScreen(console, run, record).show()
         return console.file.getvalue()
 
@@ -72,7 +74,7 @@ def one_test(item):
 
 
 def test_the_layout_of_a_failure(show, snapshot):
-    assert show("lab1", one_test, FULL | {"story": story(3)}) == snapshot
+    assert show("lab1", one_test, FULL | {"story": story(3)}, prints=Prints()) == snapshot
 
 
 def test_the_points_show_the_limit_by_an_essential_test(show):
@@ -218,3 +220,25 @@ def test_go_is_led_to_the_race_detector_after_a_stage_and_if_only_real_processes
     assert not suggests_race(("process", True, {"finding": Finding(server_error="breakpoint")}))
     assert not suggests_race(("process", False), race=True)
     assert not suggests_race(("sim", False), submission=None)
+
+
+PRINTS = Prints([PrintedLine(number, 0.5, "pb-1", f"line {number}") for number in range(10)])
+
+
+def test_the_last_prints_replace_the_logs_and_the_details_have_more(show, tmp_path):
+    assert "a print" not in show("lab1", one_test, FULL, prints=PRINTS)
+    show("lab1", one_test, FULL | {"story": story(1)}, prints=PRINTS, watched=True)
+    screen, details = ((tmp_path / name).read_text() for name in (SCREEN_FILE, DETAILS_FILE))
+    assert (screen.count("pb-1 prints:"), details.count("pb-1 prints:")) == (4, 10)
+    assert "the last 4 of 10 lines; add -s" in screen
+
+
+def test_unwritten_code_shows_its_prints(show):
+    finding = Finding(unwritten=UnwrittenCode("ping", "server.py"))
+    assert "pb-1 prints: line 9" in show("lab1", one_test, {"finding": finding}, prints=PRINTS)
+
+
+def test_in_real_processes_one_row_says_where_the_output_is(show, tmp_path):
+    row = f"What the servers printed is in {tmp_path}/logs\n"
+    assert row in show("lab1", one_test, FULL | {"story": story(1)}, world="process")
+    assert "printed" not in show("lab1", one_test, {"story": story(1)}, world="process")
