@@ -16,12 +16,12 @@ MEMBERS: Final = {
     # labs.testing
     "Cluster": (
         "package seed random folder language unhurried shard_of restarted disks parameters has_rule choose random_of "
-        "sometimes start kill restart pause resume running check memory collect_garbage log snapshot call peek clerk "
-        "dismiss disturb_disk lose_disk flip_bit names may_call restrict link cut lose_replies_at_cuts join "
-        "partition cut_off reconnect heal deafen undeafen tap tap_everything untap hold hold_replies holds_replies "
-        "release trap trap_if silence slowly held deliver drop calls bytes_to calls_among busiest until_sent "
-        "last_answer history started_as seen world patience now sleep timed_sleep processor_time spawn cancel "
-        "gather finishes until"
+        "sometimes start kill restart pause resume running check memory describe_memory collect_garbage log "
+        "snapshot call peek clerk dismiss disturb_disk lose_disk flip_bit names may_call restrict link cut "
+        "lose_replies_at_cuts join partition cut_off reconnect heal deafen undeafen tap tap_everything untap hold "
+        "hold_replies holds_replies release trap trap_if silence slowly held deliver drop calls bytes_to calls_among "
+        "busiest until_sent last_answer history started_as seen world patience now sleep timed_sleep processor_time "
+        "spawn cancel gather finishes until"
     ),
     "Clerk": "get put append",
     "Link": "up tap held",

@@ -37,6 +37,7 @@ def about(
     rules: str = "",
     answers: Iterable[object] = (),
     is_computation: bool = False,
+    memory: str | None = None,
 ) -> Iterator[None]:
     """Name the subject of the checks in this `with` block. A failure's story and state table show only this subject.
 
@@ -53,6 +54,9 @@ def about(
     For a wrong Get, the harness finds the writes that it contradicts. Set `is_computation` if `answers` are the input
     and output of a wrong computation, such as a Query, a Join and a Query with uneven shares. The story then shows
     only these, the test's changes between them, the faults, and the messages that the test has held back.
+
+    If a server uses too much memory, pass `memory=cluster.describe_memory(name)`, taken right after the measurement.
+    The failure shows this text in place of a story and a state table. `until_freed` does that for you.
 
     Pass the `rules` that this check enforces, as in "A11 A12". A failure then names these rules instead of the test's.
     If there is only one, the failure quotes it.
@@ -75,8 +79,11 @@ def about(
             sent=sent,
             rules=tuple(rules.split()),
             is_computation=bool(is_computation),
+            is_memory=memory is not None,
         )
         attach(error, subject)
+        if memory is not None:
+            vars(error).setdefault("lab_memory", str(memory))
         compared = compared_in(error)
         if not compared.answers:
             attach_compared(error, compared._replace(answers=_as_tuple(answers)))
@@ -108,6 +115,12 @@ def hints_of(error: BaseException) -> dict[str, str]:
     """Return the hints of the check that has raised this error, by symptom."""
     hints: dict[str, str] = vars(error).get("lab_hints", {})
     return hints
+
+
+def memory_in(error: BaseException) -> str:
+    """Return what a server held when this check of its memory failed, or ""."""
+    text: str = vars(error).get("lab_memory", "")
+    return text
 
 
 def _as_tuple(value: object) -> tuple[object, ...]:

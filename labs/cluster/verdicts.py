@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from common.host import CallFailed, CallRefused
 from labs import linearizability
 from labs.cluster import Cluster, NotInTime, ServerStopped
-from labs.cluster.failure_subjects import compared_in, hints_of, subject_of
+from labs.cluster.failure_subjects import compared_in, hints_of, memory_in, subject_of
 from labs.cluster.grading import Inconclusive, NoStart, no_start_message, run_graded_test
 from labs.cluster.wrong_reads import ReadConflict, anomaly_of, find_read_conflict
 from labs.course.exception_hints import with_task_bug
@@ -93,6 +93,7 @@ def message_of(error: Exception, cluster: Cluster) -> str:
         message = f"{message}\n{_read_conflict(error, cluster).sentence}".strip()
     if _symptom(error) in ("hang", "wrong"):
         message = with_task_bug(message, cluster.names, cluster.log)
+        message = f"{message}\n\n{memory_in(error)}".rstrip()
     return no_start_message(message) if cause == "no start" and not isinstance(error, NoStart) else message
 
 
@@ -129,7 +130,7 @@ def _with_answers(error: Exception, cluster: Cluster) -> Subject:
     """Return an error's subject, with the ids of the requests or operations that its check has compared."""
     subject, log = subject_of(error), cluster._request_log
     if _symptom(error) not in ("wrong", "hang"):
-        return replace(subject, is_computation=False)
+        return replace(subject, is_computation=False, is_memory=False)
     if not subject.operations and not subject.requests:  # otherwise an answer is missing, and no check was reached
         subject = replace(subject, requests=log.compared(compared_in(error).answers, subject))
     checked = _checked_operation(subject, cluster)

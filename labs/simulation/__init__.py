@@ -16,6 +16,7 @@
 * `task_errors`: Describes an exception in a task that no code has caught. Real processes use it, too.
 * `determinism_guard`: Stops code that no seed can repeat, such as real time, threads and sockets.
 * `busy_loops`: Describes an endless loop.
+* `memory_report`: The largest collections of a server, for a failure of memory.
 * `lock_holders`: Remembers where each lock was taken.
 * `changed_globals`: Finds variables of modules and classes that several servers would share.
 * `deterministic_asyncio`: Replaces the parts of asyncio that differ between Python versions.

@@ -27,7 +27,7 @@ from labs.cluster.failure_subjects import attach
 from labs.cluster.faults import Slowdown
 from labs.cluster.outcome import BusySince
 from labs.course.exception_hints import with_error_summary
-from labs.simulation import determinism_guard, lock_holders
+from labs.simulation import determinism_guard, lock_holders, memory_report
 from labs.simulation.digest import Digest
 from labs.simulation.event_loop import SimHandle, SimLoop, all_tasks, wake
 from labs.simulation.network import LogMark, Network, SimCall, SimHost, SimProcess
@@ -266,6 +266,20 @@ class SimCluster(Cluster):
             return 0
         coroutines = [task.get_coro() for task in self._tasks_of(process)]
         return deep_size([process.handlers, *coroutines])
+
+    def describe_memory(self, name: str) -> str:
+        with determinism_guard.suspended(), timers_paused():  # reading a large state is no endless loop
+            tasks = memory_report.many_tasks(name, self.snapshot_now(name).tasks, self.language)
+            return "\n".join([*self._largest_collections(name), *tasks])
+
+    def _largest_collections(self, name: str) -> list[str]:
+        try:
+            variables = self.variables(name)
+        except Unreadable as reason:
+            return [f"The variables of {name} cannot be shown, because {reason}."]
+        if name in self.disks:  # the last part has the files, which need no memory
+            variables = Value(variables.text, "record", dict(list(variables.parts.items())[:-1]))
+        return memory_report.largest_collections(name, variables)
 
     def variables(self, name: str) -> Value:
         """Return a copy of a server's variables and files. Of a server that has ended, return the last ones.

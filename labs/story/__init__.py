@@ -33,7 +33,7 @@ To work out the story of a trace by hand, follow these steps. The head of each m
 10. Sort the lines by their place in the trace, and end with the failure (`build_story`).
 
 A wrong computation, such as an uneven configuration, skips steps 2 to 6: its story has only the compared requests, the
-changes between them, what the test has held back, and the faults.
+changes between them, what the test has held back, and the faults. A failure of memory has no story.
 
 The other modules choose no evidence. These read the trace:
 

@@ -33,7 +33,9 @@ def explain(
     `show_output`, these lines stand between those of the story.
     """
     story = story_of(header, trace, course)
-    table = table_text.table_at_failure(header, trace, story.end, course, width, story.subject, story.servers)
+    table = []
+    if not story.subject.is_memory:
+        table = table_text.table_at_failure(header, trace, story.end, course, width, story.subject, story.servers)
     prints = prints_of(trace, story.lines, failure.message) if header.world == "sim" else None
     rows = prints.between(story.lines, width) if prints and show_output else rows_of(story.lines, width)
     heading = story.heading if story.lines else printed_lines.HEADING

@@ -85,8 +85,11 @@ def story_of(header: Header, events: Sequence[Event], course: Course | None = No
         return Story(0.0)
     if events[-1].kind != "verdict" or not events[-1].text:  # the run has passed, or was interrupted
         return Story(events[-1].t)
+    verdict = verdict_in(events[-1])
+    if verdict.subject.is_memory:  # no message shows a leak
+        return Story(events[-1].t, subject=verdict.subject)
     trace = named_run(events, course)
-    focus, verdict = focus_of(trace), verdict_in(trace[-1])
+    focus = focus_of(trace)
     run = TraceIndex(header, trace, focus)
     last = last_line(run)
     if focus.subject.is_computation and focus.asked is not None:

@@ -87,6 +87,14 @@ def summary(event: Event) -> str:
     return _shortened(printable_line(_full_summary(event)))
 
 
+def memory_sizes(event: Event) -> str:
+    """If an event is the verdict of a failure of memory, return the rows of its message that have the sizes."""
+    match event:
+        case Event(kind="verdict", body={"subject": {"is_memory": True}}):
+            return event.text.partition("\n\n")[2]
+    return ""
+
+
 def _full_summary(event: Event) -> str:
     match event.kind:
         case "request":
@@ -103,7 +111,11 @@ def _full_summary(event: Event) -> str:
             return event.text or KINDS["untap"].verb
         case "verdict":
             body = event.body if isinstance(event.body, dict) else {}
-            parts = [str(body.get("status", "")), event.text, body.get("where", "")]
+            parts = [
+                str(body.get("status", "")),
+                event.text.removesuffix(memory_sizes(event)).rstrip(),
+                body.get("where", ""),
+            ]
             proof = ", ".join(f"o{number}" for number in body.get("proof", ()))
             if proof:
                 parts.append(f"shown by {proof}")

@@ -69,6 +69,8 @@ class Subject(msgspec.Struct, frozen=True, omit_defaults=True):
     """The same for the test's own requests, such as Status or Query."""
     is_computation: bool = False
     """Whether `requests` are the input and the output of a wrong computation. Then no message or fault explains it."""
+    is_memory: bool = False
+    """Whether a server uses too much memory. Then the message has its largest collections, and there is no story."""
     is_busy: bool = False
     """Whether the run was stopped because the first of `servers` is in an endless loop."""
 

@@ -21,7 +21,7 @@ from labs.support.run_folders import locate
 from labs.support.text import printable_line
 from labs.traces import deferred, perfetto, shiviz
 from labs.traces.causality import causal_future, causal_past
-from labs.traces.event_text import REPLY_KINDS, summary
+from labs.traces.event_text import REPLY_KINDS, memory_sizes, summary
 from labs.traces.events import FILE, HARNESS, Event, Header, Kind, UnreadableTrace, read, read_lines
 from labs.traces.field_names import with_field_names
 from labs.traces.filters import KIND_GROUPS, EventSelector, TraceFilter
@@ -202,7 +202,8 @@ def line(event: Event, width: int, number_width: int) -> str:
     else:
         arrow = "→"
     link = f"{printable_line(event.src):{width}} {arrow} {printable_line(event.dst):{width}}"
-    return f"{event.t:11.6f}  {_number(event):>{number_width}}  {link}  {event.kind:12} {summary(event)}".rstrip()
+    text = f"{event.t:11.6f}  {_number(event):>{number_width}}  {link}  {event.kind:12} {summary(event)}".rstrip()
+    return "\n".join([text, *map(printable_line, memory_sizes(event).splitlines())])
 
 
 def _number(event: Event) -> str:

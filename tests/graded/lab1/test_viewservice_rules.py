@@ -434,7 +434,7 @@ async def test_dead_servers_are_forgotten(cluster: Cluster) -> None:
             before, used = used, await live_memory(cluster, [name])
             if used[name] - before[name] <= allowed:
                 return
-        with about(servers=[name]):
+        with about(servers=[name], memory=cluster.describe_memory(name)):
             raise AssertionError(
                 f"the view service grew by more than {allowed:,} bytes whenever five servers with names of "
                 f"{length:,} letters pinged once and died: it must forget dead servers"

@@ -551,5 +551,9 @@ async def until_shrunk(cluster: Cluster, before: Mapping[str, int], allowed: int
     def what() -> str:
         return f"the servers to use at most {allowed:,} bytes more than at first, on average (now {grown:,}): {hint}"
 
-    with about(servers=list(before)):
+    try:
         await cluster.until(holds, within, what, every=0.5)
+    except NotInTime:
+        largest = max(before, key=lambda name: cluster.memory(name) - before[name])
+        with about(servers=list(before), memory=cluster.describe_memory(largest)):
+            raise

@@ -452,11 +452,11 @@ async def test_lagging_server_catches_up(cluster: Cluster) -> None:
             await service.put(at[number], "b", "")
 
     if not await catches_up(cluster, "kv-2", ["kv-0", "kv-1"], is_freed, lambda: put_at(0, 1)):
-        grown = growth(before, cluster.memory("kv-0"))
+        grown, kept = growth(before, cluster.memory("kv-0")), cluster.describe_memory("kv-0")
         await put_at(0, 1, 2)  # to see whether requests help
         await cluster.sleep(A_WHILE)
         later = "It freed them only after kv-2 got requests" if await is_freed() else "Later requests did not free them"
-        with about(servers=["kv-0", "kv-2"]):
+        with about(servers=["kv-0", "kv-2"], memory=kept):
             raise NotInTime(
                 f"long after the partition, kv-0 used {grown:,} bytes more than before it, expected {allowed:,} more "
                 f"at most. {later}"
