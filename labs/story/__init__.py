@@ -48,6 +48,7 @@ The other modules choose no evidence. These read the trace:
 These write the story:
 
 * `call_layout`, `call_narrator`: Which calls share a line, and the words for them.
+* `call_arrows`, `short_labels`: Their arrows and labels in the diagram.
 * `left_out_calls`: How many calls are not shown before a line.
 * `message_text`, `abbreviate_messages`: The text of one message, at several levels of detail.
 * `operation_lines`: The lines of operations, and the last line.

@@ -15,7 +15,7 @@ from labs.story.call_narrator import call_lines
 from labs.story.call_outcomes import Call
 from labs.story.failure_focus import focus_of, verdict_in
 from labs.story.hang_evidence import unfinished_calls
-from labs.story.lines import Line
+from labs.story.lines import Line, in_terminal
 from labs.story.missed_writes import describe_missed_writes
 from labs.story.operation_lines import compared_operations, last_line
 from labs.story.repeated_calls import CallSeries, with_repeats, with_their_rounds
@@ -136,7 +136,7 @@ def _with_calls(
     lines += fault_lines.process_lines(run, participants)
     lines += call_lines(run, all_series, [*lines, last], ongoing)
     told = {call.request.id for call in shown}.union(*(line.calls for line in lines))
-    lines += fault_lines.cut_lines(run, participants, [*lines, last])
+    lines += fault_lines.cut_lines(run, participants, [*in_terminal(lines), last])
     return lines + fault_lines.loss_lines(run, participants, told)
 
 

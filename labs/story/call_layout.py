@@ -57,6 +57,23 @@ class CallLayout:
         """Whether a call stands for several."""
         return len(self.series[call]) > 1
 
+    def has_own_line(self, call: Call, what: Literal["request", "copy", "reply"]) -> bool:
+        """Whether this arrival of a call has a line of its own in the terminal."""
+        return any(delivery.call is call and delivery.what == what for delivery in self.told_apart)
+
+    def has_late_reply(self, call: Call) -> bool:
+        """Whether the reply of a single call has arrived, but was held back, delayed, or sent only after a while."""
+        if not (call.arrived_at and call.reply and call.returned_at) or self.is_repeated(call):
+            return False
+        arrival = self._run.events[call.arrived_at[0]]
+        return self._is_slow(call, "reply") or self._run.is_long_after(call.returned_at, arrival)
+
+    def late_replies(self) -> list[Delivery]:
+        """Return the arrivals of the late replies that have no line in the terminal, and are not the failure itself."""
+        late = [call for call in self.calls if self.has_late_reply(call) and not self.has_own_line(call, "reply")]
+        arrivals = [Delivery(call.returned_at, "reply", call) for call in late if call.returned_at]
+        return [delivery for delivery in arrivals if delivery.event < self._run.focus.end]
+
     def broadcasts_of(self, single_calls: Sequence[Call]) -> list[list[Call]]:
         """Put equal requests to several servers together."""
         broadcasts: list[list[Call]] = []

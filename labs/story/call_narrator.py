@@ -6,12 +6,13 @@ The evidence has chosen the calls, and `call_layout` decides which of them share
 from collections.abc import Sequence
 
 from labs.story.abbreviate_messages import Detail
+from labs.story.call_arrows import CallArrows
 from labs.story.call_layout import CallLayout, Delivery
 from labs.story.call_lists import group_by, in_order
 from labs.story.call_outcomes import LATE_THRESHOLD_SECONDS, SIMULTANEOUS_SECONDS, Call
 from labs.story.contractions import Contractor
 from labs.story.left_out_calls import LeftOutCalls
-from labs.story.lines import DeliveryStatus, Line, fits, with_shorter
+from labs.story.lines import Line, fits, with_shorter
 from labs.story.log_requests import contains
 from labs.story.log_values import ValueCalls
 from labs.story.message_text import (
@@ -19,7 +20,9 @@ from labs.story.message_text import (
     MAX_REQUEST_LENGTH,
     details_of,
     error_text,
+    held_text,
     message_text,
+    missing_reply_text,
     named_content,
     part_text,
     status_text,
@@ -41,38 +44,50 @@ def call_lines(
     layout = CallLayout(run, series, others, ongoing)
     left_out = LeftOutCalls(run, series, others)
     narrators = [_Narrator(run, layout, left_out, ongoing, detail) for detail in details_of(run)]
+    arrows = CallArrows(run, layout)
     lines = []
     for calls in layout.broadcasts:
-        lines += _broadcast_lines(run, narrators, calls)
+        lines += _broadcast_lines(run, narrators, arrows, calls)
     for value in layout.values:
-        lines += _value_lines(run, narrators, layout, value)
+        lines += _value_lines(run, narrators, arrows, layout, value)
     for calls in [*layout.broadcasts, *(value.calls for value in layout.values)]:
         for deliveries in narrators[0].late_arrivals(calls):
-            lines.append(with_shorter([narrator.arriving(deliveries) for narrator in narrators]))
+            line = with_shorter([narrator.arriving(deliveries) for narrator in narrators])
+            lines.append(arrows.arriving(line, deliveries))
+    for reply in layout.late_replies():
+        lines.append(arrows.arriving(narrators[0].arriving([reply]), [reply])._replace(kind="reply"))
     return lines
 
 
 def _broadcast_lines(
-    run: TraceIndex, narrators: Sequence["_Narrator"], calls: Sequence[Call], value: ValueCalls | None = None
+    run: TraceIndex,
+    narrators: Sequence["_Narrator"],
+    arrows: CallArrows,
+    calls: Sequence[Call],
+    value: ValueCalls | None = None,
 ) -> list[Line]:
     """Return the line of equal requests. If their outcomes do not fit into one line, each gets its own."""
     line = with_shorter([narrator.sending(calls, value) for narrator in narrators if narrator.detail.has_values])
     if _fits(run, line):
-        return [line]
-    parts = narrators[-1].by_outcome(calls).values()
-    return [with_shorter([narrator.sending(in_order(part), value) for narrator in narrators]) for part in parts]
+        return [arrows.sending(line, calls, value)]
+    lines = []
+    for part in map(in_order, narrators[-1].by_outcome(calls).values()):
+        line = with_shorter([narrator.sending(part, value) for narrator in narrators])
+        lines.append(arrows.sending(line, part, value))
+    return lines
 
 
 def _value_lines(
-    run: TraceIndex, narrators: Sequence["_Narrator"], layout: CallLayout, value: ValueCalls
+    run: TraceIndex, narrators: Sequence["_Narrator"], arrows: CallArrows, layout: CallLayout, value: ValueCalls
 ) -> list[Line]:
     """Return the line of the calls that carry a value. If they do not fit into one line, each step gets its own."""
     line = with_shorter([narrator.value_line(value) for narrator in narrators if narrator.detail.has_numbers])
+    steps = layout.broadcasts_of(value.calls)
     if _fits(run, line):
-        return [line]
+        return [arrows.sending(line, steps[0], value)]
     lines = []
-    for calls in layout.broadcasts_of(value.calls):
-        lines += _broadcast_lines(run, narrators, calls, value)
+    for calls in steps:
+        lines += _broadcast_lines(run, narrators, arrows, calls, value)
     return lines
 
 
@@ -110,13 +125,10 @@ class _Narrator:
         if first.call is other.call or first.what == "reply":
             return False
         is_simultaneous = self._time(other.event) <= self._time(first.event) + SIMULTANEOUS_SECONDS
-        return is_simultaneous and self.arriving([first]).label == self.arriving([other]).label
+        return is_simultaneous and self._arrival_words(first) == self._arrival_words(other)
 
     def _time(self, index: int) -> float:
         return self._run.events[index].t
-
-    def _told_apart(self, call: Call) -> set[str]:
-        return {delivery.what for delivery in self._layout.told_apart if delivery.call is call}
 
     # --- the line at which a request is sent -------------------------------------------------------------------------
 
@@ -128,7 +140,7 @@ class _Narrator:
         note = self._left_out.note_before(calls, only_equal=value is not None)
         if not note or self._how_often(calls).startswith(", one of"):  # that number includes the earlier calls
             return line
-        return line._replace(text=line.text + note, label=line.label + note)
+        return line._replace(text=line.text + note)
 
     def by_outcome(self, calls: Sequence[Call]) -> dict[str, list[Call]]:
         """Group equal requests by the words for what has become of them."""
@@ -148,17 +160,16 @@ class _Narrator:
         outcomes = self.by_outcome(calls)
         sent = request + self._how_often(calls)
         if len(outcomes) == 1:
-            label = f"{sent} → {next(iter(outcomes))}"
-            text = f"{_caller(first)} → {_callees(calls)}: {label}"
+            text = f"{_caller(first)} → {_callees(calls)}: {sent} → {next(iter(outcomes))}"
         else:
-            label = f"{sent} → " + "; ".join(f"{_callees(same)}: {outcome}" for outcome, same in outcomes.items())
-            text = f"{_caller(first)}: {label}"
+            each = "; ".join(f"{_callees(same)}: {outcome}" for outcome, same in outcomes.items())
+            text = f"{_caller(first)}: {sent} → {each}"
         first_and_last_repeats = []
         for call in calls:
             first_and_last_repeats += [call, self._layout.series[call][-1]]
         ids = _ids(first_and_last_repeats)
         callees = tuple(call.dst for call in calls)
-        return Line(first.request.t, text, ids, "message", first.sent_at, first.src, callees, label, self._fate(calls))
+        return Line(first.request.t, text, ids, "message", first.sent_at, first.src, callees)
 
     def value_line(self, value: ValueCalls) -> Line:
         """Return one line for the calls that carry a value. Only the first request has the value and the arrow."""
@@ -168,7 +179,7 @@ class _Narrator:
             step = self._sending(calls, calls[0].method)
             when = f"at {step.time:.4f} s," if step.time > line.time + SIMULTANEOUS_SECONDS else "then"
             more = f"; {when} {step.text}"
-            line = line._replace(text=line.text + more, label=line.label + more, calls=line.calls + step.calls)
+            line = line._replace(text=line.text + more, calls=line.calls + step.calls)
         return line
 
     def _how_often(self, calls: Sequence[Call]) -> str:
@@ -195,23 +206,13 @@ class _Narrator:
         kind = "" if self.detail.is_terse else f" calls of {call.method}"
         return f", one of {at_least}{len(similar)}{kind} since {similar[0].request.t:.4f} s"
 
-    def _fate(self, calls: Sequence[Call]) -> DeliveryStatus:
-        """Return what has become of these calls, if that is the same for all."""
-        if not any(call.arrived_at for call in calls):
-            is_waiting = any(call.is_open or (call.held and not call.lost) for call in calls)
-            return "held" if is_waiting else "lost"
-        if all("request" in self._told_apart(call) for call in calls):
-            return "held"
-        return "reply lost" if all(call.lost == "reply" for call in calls) else ""
-
     def _outcome(self, call: Call, room: int) -> str:
         """Say what has become of a call. Leave out the arrivals that get a line of their own."""
-        apart = self._told_apart(call)
-        if "request" in apart:
+        if self._layout.has_own_line(call, "request"):
             held = "held back" if "request" in (call.held, call.stopped) else "delayed"
             gave_up_first = call.failure and call.failure.t <= self._time(call.arrived_at[0])
             return f"{held}, and {_caller(call)} gives up" if gave_up_first else held
-        if "reply" in apart:
+        if self._layout.has_own_line(call, "reply"):
             return "the reply is held back" if "reply" in (call.held, call.stopped) else "the reply is delayed"
         outcome = self._result(call, room)
         if self._layout.is_repeated(call):
@@ -223,7 +224,7 @@ class _Narrator:
             arrives = "delayed until" if self.detail.is_terse else "the request arrives at"
             outcome += f", {arrives} {self._time(call.arrived_at[0]):.4f} s"
         outcome += self._back(call)
-        if len(call.arrived_at) > 1 and "copy" not in apart:
+        if len(call.arrived_at) > 1 and not self._layout.has_own_line(call, "copy"):
             outcome += f", arrives again at {self._time(call.arrived_at[-1]):.4f} s{self._second_reply(call)}"
         return outcome
 
@@ -254,14 +255,14 @@ class _Narrator:
                 return self._later_reply(call, later, room)
             if call.failure and call.failure.data.reason == "timeout" and call.arrived_at and is_single:
                 return call.failure.text
-            return _without_reply(call)
+            return missing_reply_text(call)
         answer = self._answer(call, call.reply, room)
         if call.lost == "reply":
             return f"{answer}, but the reply is lost"
         if call.returned_at is not None:
             return answer
         if "reply" in (call.held, call.stopped):
-            return f"{answer}, but the reply is {_held(call)}"
+            return f"{answer}, but the reply is {held_text(call)}"
         if call.failure and call.reply.t > max(call.failure.t, call.request.t + LATE_THRESHOLD_SECONDS) and is_single:
             took = f"{call.reply.t - call.request.t:.4g} s"
             waited = f"{call.failure.t - call.request.t:.4g} s"
@@ -294,19 +295,23 @@ class _Narrator:
         """Return the line at which late messages arrive."""
         index, what, call = deliveries[0]
         calls = [each.call for each in deliveries]
-        name = f"{call.method} of {self._layout.first_of_broadcast[call].request.t:.4f} s"
+        name, ending = self._arrival_words(deliveries[0])
         line = Line(self._time(index), "", _ids(calls), "message", index, fate="late")
         if what == "reply":
-            text = f"{call.dst}'s reply to the {name} arrives at {_caller(call)}: {self._result(call)}"
-            label = f"the reply to the {name} arrives: {self._result(call)}"
-            return line._replace(text=text, src=call.dst, dst=(call.src,), label=label)
-        if what == "copy":
-            ending = f" again{self._second_reply(call)}" if index == call.arrived_at[-1] else " again"
-        else:
-            ending = f" → {self._result(call)}{self._back(call)}" if call.reply else ""
+            text = f"{call.dst}'s reply to the {name} arrives at {_caller(call)}{ending}"
+            return line._replace(text=text, src=call.dst, dst=(call.src,))
         text = f"{_caller(call)}'s {name} arrives at {_callees(calls)}{ending}"
-        callees = tuple(each.dst for each in calls)
-        return line._replace(text=text, src=call.src, dst=callees, label=f"the {name} arrives{ending}")
+        return line._replace(text=text, src=call.src, dst=tuple(each.dst for each in calls))
+
+    def _arrival_words(self, delivery: Delivery) -> tuple[str, str]:
+        """Return the name of a late message's request, and the words that follow its receiver."""
+        index, what, call = delivery
+        name = f"{call.method} of {self._layout.first_of_broadcast[call].request.t:.4f} s"
+        if what == "reply":
+            return name, f": {self._result(call)}"
+        if what == "copy":
+            return name, f" again{self._second_reply(call)}" if index == call.arrived_at[-1] else " again"
+        return name, f" → {self._result(call)}{self._back(call)}" if call.reply else ""
 
     def _second_reply(self, call: Call) -> str:
         if not call.replies or call.replies[-1].body == call.replies[0].body or call.replies[-1].text:
@@ -315,27 +320,6 @@ class _Narrator:
 
     def _brief(self, call: Call, message: Event, room: int) -> str:
         return message_text(self._run, call, message, room, self._layout.calls, self.detail)
-
-
-def _without_reply(call: Call) -> str:
-    """Say what became of a request that got no reply."""
-    reason = call.failure.data.reason if call.failure else ""
-    if call.lost == "request":
-        return "dropped by the test" if call.held else "lost"
-    if "request" in (call.held, call.stopped) and not call.arrived_at:
-        return _held(call)
-    if reason == "no link" or (call.cut is not None and not call.arrived_at):
-        return "no link"
-    if reason == "not listening":
-        return "nobody listens there"
-    if reason == "died":
-        return "the server dies"
-    return "no reply" if call.arrived_at else "has not arrived"
-
-
-def _held(call: Call) -> str:
-    """Describe a held message that has not arrived. If the test has told the caller so, it is as good as lost."""
-    return "stopped by the test" if call.failure and call.failure.data.reason == "closed" else "held back"
 
 
 def _caller(call: Call) -> str:

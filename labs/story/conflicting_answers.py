@@ -75,7 +75,7 @@ def with_writes_left_out(run: TraceIndex, last: Line, lines: Sequence[Line]) -> 
         return last
     note = f" ({count} earlier {'write' if count == 1 else 'writes'} not shown)"
     shorter = tuple(text + note for text in last.shorter)
-    return last._replace(text=last.text + note, label=last.label and last.label + note, shorter=shorter)
+    return last._replace(text=last.text + note, shorter=shorter)
 
 
 def _is_shown(run: TraceIndex, began: int, shown: Collection[Call]) -> bool:

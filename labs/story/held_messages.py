@@ -13,9 +13,10 @@ from typing import Final, NamedTuple
 from labs.story.abbreviate_messages import FULL
 from labs.story.call_lists import group_by
 from labs.story.call_outcomes import SIMULTANEOUS_SECONDS, Call
-from labs.story.lines import DeliveryStatus, Line
+from labs.story.lines import DeliveryStatus, Line, MessagePath
 from labs.story.message_text import message_text
 from labs.story.server_groups import format_links, format_names
+from labs.story.short_labels import without_names
 from labs.story.trace_index import TraceIndex
 
 MAX_SINGLE_MESSAGES: Final = 2
@@ -103,9 +104,10 @@ def _sending(run: TraceIndex, held: Sequence[_Held]) -> Line:
     outcome = "held back"
     if lost:
         outcome = "dropped by the test" if lost == len(held) else f"held back, {lost} of them dropped"
-    label = f"{_contents(run, held)}{_until(run, moments)} → {outcome}"
-    links = format_links([(each.src, each.dst) for each in held])
-    return _line(run, held, min(moments), f"{links}: {label}", label, "lost" if lost == len(held) else "held")
+    contents = _contents(run, held)
+    text = f"{format_links([(each.src, each.dst) for each in held])}: {contents}{_until(run, moments)} → {outcome}"
+    label = f"{without_names(contents)} → {outcome}"
+    return _line(run, held, min(moments), text, label, "lost" if lost == len(held) else "held")
 
 
 def _held_ones(arrived: int, held: int) -> str:
@@ -119,9 +121,8 @@ def _arrival(run: TraceIndex, arrived: Sequence[_Held], what: str) -> Line:
     verb = "arrive" if len(arrived) > 1 else "arrives"
     senders = format_names(sorted({each.src for each in arrived}))
     receivers = format_names(sorted({each.dst for each in arrived}))
-    until = _until(run, moments)
-    text = f"{what} from {senders} {verb} at {receivers}{until}"
-    return _line(run, arrived, min(moments), text, f"{what} {verb}{until}", "late")
+    text = f"{what} from {senders} {verb} at {receivers}{_until(run, moments)}"
+    return _line(run, arrived, min(moments), text, f"{without_names(what)} {verb}", "late")
 
 
 def _contents(run: TraceIndex, held: Sequence[_Held]) -> str:
@@ -140,10 +141,19 @@ def _until(run: TraceIndex, moments: Collection[int]) -> str:
 
 
 def _line(run: TraceIndex, held: Sequence[_Held], at: int, text: str, label: str, fate: DeliveryStatus) -> Line:
-    """Return a line with an arrow. If the messages have several senders, it only marks the servers."""
+    """Return a line with an arrow for each sender. If there are several, its `dst` has both ends of all messages."""
     ids = tuple(each.call.request.id for each in held)
     senders, receivers = {each.src for each in held}, {each.dst for each in held}
-    line = Line(run.events[at].t, text, ids, "summary", at, dst=tuple(sorted(senders | receivers)), fate=fate)
+    line = Line(run.events[at].t, text, ids, "summary", at, label=label, fate=fate, paths=_paths(held, fate))
     if len(senders) > 1:
-        return line
-    return line._replace(src=held[0].src, dst=tuple(sorted(receivers)), label=label)
+        return line._replace(dst=tuple(sorted(senders | receivers)))
+    return line._replace(src=held[0].src, dst=tuple(sorted(receivers)))
+
+
+def _paths(held: Sequence[_Held], fate: DeliveryStatus) -> tuple[MessagePath, ...]:
+    """Return a path for each link. If the test has dropped all held messages on a link, these are lost."""
+    paths = []
+    for (src, dst), on_link in group_by(held, lambda each: (each.src, each.dst)).items():
+        are_dropped = fate == "held" and all(each.call.lost == each.call.held for each in on_link)
+        paths.append(MessagePath(src, dst, "lost" if are_dropped else fate))
+    return tuple(paths)

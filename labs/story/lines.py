@@ -16,18 +16,27 @@ USUAL_COLUMNS: Final = 78
 _SPACE_BEFORE_UNIT: Final = re.compile(r"(?<=\d) (?=s\b)")
 _GLUE: Final = "\N{NO-BREAK SPACE}"
 
-LineKind = Literal["message", "summary", "operation", "fault", "death", "loss", "note", "failure"]
+LineKind = Literal["message", "reply", "summary", "operation", "fault", "death", "loss", "note", "failure"]
 """The kinds of line.
 
-The diagram draws a `message` as an arrow, and a `summary` of held messages if they have one sender. An `operation` or
-the `failure` gets an arrow only if the trace shows who answered.
+The diagram draws a `message` as an arrow, and a `summary` of held messages as an arrow for each sender. The `failure`
+gets an arrow only if the trace shows who answered. A `reply` is the arrival of a late reply, whose time the line of its
+request already states. So only the diagram has a row for it.
 """
-DeliveryStatus = Literal["", "lost", "held", "late", "reply lost"]
+DeliveryStatus = Literal["", "lost", "held", "late", "reply lost", "reply held"]
 """What became of a message. A delayed message can have two lines: `held` where it is sent, `late` where it arrives."""
 
 
+class MessagePath(NamedTuple):
+    """The way of a message to one of its receivers."""
+
+    src: str
+    dst: str
+    fate: DeliveryStatus
+
+
 class Line(NamedTuple):
-    """One event of a run, in words."""
+    """One event of a run, in words. Saved diagrams have the fields by position, so add new ones at the end."""
 
     time: float
     text: str
@@ -41,12 +50,15 @@ class Line(NamedTuple):
     dst: tuple[str, ...] = ()
     """Where the arrow ends. Without an arrow, the servers that the line is about, if any."""
     label: str = ""
-    """The text beside the arrow, without the names that the arrow shows. If it is empty, use `text`."""
+    """A short text beside the arrow, without the names that the arrow shows. If it is empty, use `text`."""
     fate: DeliveryStatus = ""
+    """What became of the message, if that is the same for all receivers."""
     needed: tuple[str, ...] = ()
     """The faults in this line without which the test was run, and has passed."""
     shorter: tuple[str, ...] = ()
     """Other versions of `text` for a terminal, each with fewer details than the one before."""
+    paths: tuple[MessagePath, ...] = ()
+    """The arrows of the line. If there are none, `src`, `dst` and `fate` say everything."""
 
     @property
     def names(self) -> tuple[str, ...]:
@@ -66,16 +78,25 @@ def with_shorter(versions: Sequence[Line]) -> Line:
     return versions[0]._replace(shorter=tuple(shorter))
 
 
+def in_terminal(lines: Sequence[Line]) -> list[Line]:
+    """Return the lines that a terminal shows."""
+    return [line for line in lines if line.kind != "reply"]
+
+
 def rows_of(lines: Sequence[Line], columns: int = 100) -> list[str]:
     """Return the rows for a terminal of this width. Each line begins with its time in seconds."""
     return [row for rows in rows_by_line(lines, columns) for row in rows]
 
 
 def rows_by_line(lines: Sequence[Line], columns: int) -> Iterator[list[str]]:
-    """Yield the rows of each line, with those of its remarks."""
+    """Yield the rows of each line, with those of its remarks. A line that is only for the diagram has none."""
     width = _width_of_times(lines)
-    for line, text in zip(lines, texts_of(lines, max(columns, USUAL_COLUMNS)), strict=True):
-        rows = _wrapped(f"{line.time:{width}.4f}", text, columns)
+    texts = iter(texts_of(in_terminal(lines), max(columns, USUAL_COLUMNS)))
+    for line in lines:
+        if line.kind == "reply":
+            yield []
+            continue
+        rows = _wrapped(f"{line.time:{width}.4f}", next(texts), columns)
         for remark in line.remarks:
             short = f"^ {remark}" if fits(f"^ {remark}", width) else _cut_to_fit(f"^ {remark}", width, USUAL_COLUMNS)
             rows += _wrapped(" " * width, short, columns)

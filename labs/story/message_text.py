@@ -64,6 +64,27 @@ def error_text(error: str, detail: Detail) -> str:
     return truncate_line(error.strip().partition("\n")[0], round(MAX_ERROR_LENGTH * max(detail.reply_share, 0.2)))
 
 
+def missing_reply_text(call: Call) -> str:
+    """Say what became of a request that got no reply."""
+    reason = call.failure.data.reason if call.failure else ""
+    if call.lost == "request":
+        return "dropped by the test" if call.held else "lost"
+    if "request" in (call.held, call.stopped) and not call.arrived_at:
+        return held_text(call)
+    if reason == "no link" or (call.cut is not None and not call.arrived_at):
+        return "no link"
+    if reason == "not listening":
+        return "nobody listens there"
+    if reason == "died":
+        return "the server dies"
+    return "no reply" if call.arrived_at else "has not arrived"
+
+
+def held_text(call: Call) -> str:
+    """Describe a held message that has not arrived. If the test has told the caller so, it is as good as lost."""
+    return "stopped by the test" if call.failure and call.failure.data.reason == "closed" else "held back"
+
+
 def status_text(reply: Event) -> str:
     """Return only the parts of a reply that say yes or no: the name of its class, and fields such as `ok=true`."""
     value = named_content(reply)

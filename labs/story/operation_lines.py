@@ -5,9 +5,11 @@ from itertools import product
 from typing import Final
 
 from labs.story.abbreviate_messages import Detail, shortened
+from labs.story.call_lists import first_of
 from labs.story.lines import Line, with_shorter
 from labs.story.message_text import details_of, error_text
 from labs.story.relevance import wanted_texts
+from labs.story.short_labels import without_names
 from labs.story.trace_index import TraceIndex
 from labs.traces.event_text import NamedMessage, content, format_value, refusal_reason
 from labs.traces.events import HARNESS, Event
@@ -15,6 +17,8 @@ from labs.traces.events import HARNESS, Event
 MAX_RESULT_LENGTH: Final = 100
 MAX_REPLY_LENGTH: Final = 200
 """The result of an operation, and a reply to the test, are shortened to about this many characters."""
+MAX_LABEL_LENGTH: Final = 80
+"""The label of the last line has at most this many characters, if possible. It may take two rows of the diagram."""
 
 
 def changes_line(run: TraceIndex, changes: Sequence[int], beginning: str, named: int) -> Line:
@@ -65,7 +69,9 @@ def _how_it_ended(run: TraceIndex, began: int, detail: Detail) -> str:
 
 def last_line(run: TraceIndex) -> Line:
     """Describe the event that shows the failure."""
-    return with_shorter([_last_line(run, detail) for detail in details_of(run)])
+    versions = [_last_line(run, detail) for detail in details_of(run)]
+    label = first_of(each.label for each in versions if len(each.label) <= MAX_LABEL_LENGTH) or versions[-1].label
+    return with_shorter(versions)._replace(label=label)
 
 
 def _last_line(run: TraceIndex, detail: Detail) -> Line:
@@ -84,7 +90,7 @@ def _last_line(run: TraceIndex, detail: Detail) -> Line:
         calls = (asked.id,) if asked.kind == "request" else ()
         return line._replace(text=_waiting(run, focus.asked, operation, wanted, detail), calls=calls, dst=(client,))
     result = _result(run.events, focus.asked, focus.end, detail, wanted)
-    label = f"{operation} gives {result}"
+    label = f"{without_names(operation)} gives {without_names(result)}"
     if asked.kind == "request":
         text = f"{client} answers the test's {operation} with {result}"
         return line._replace(text=text, calls=(asked.id,), src=client, dst=(HARNESS,), label=label)

@@ -4,7 +4,7 @@ import re
 from collections import Counter
 from itertools import permutations
 
-from labs.story.lines import rows_of, texts_of
+from labs.story.lines import in_terminal, rows_of, texts_of
 from labs.traces.event_text import NamedMessage, content
 from labs.traces.events import HARNESS
 from labs.traces.field_names import named_run
@@ -27,7 +27,8 @@ def check_differences(story, trace):
     """If two requests of one type differ in only one or two fields, the terminal shows these fields."""
     events = named_run(trace)
     requests = []
-    for line, text in zip(story.lines, texts_of(story.lines, COLUMNS), strict=True):
+    lines = in_terminal(story.lines)
+    for line, text in zip(lines, texts_of(lines, COLUMNS), strict=True):
         request = content(events[line.event])
         is_written_out = line.kind == "message" and line.fate != "late" and not FOR_A_VALUE.search(line.text)
         if is_written_out and isinstance(request, NamedMessage):
@@ -46,7 +47,8 @@ def check_faults(story, trace):
     if not story.lines:
         return
     events = trace[: story.lines[-1].event]
-    others = [line for line in story.lines if line.kind not in ("fault", "death", "loss") and not is_step(line)]
+    others = [line for line in in_terminal(story.lines) if line.kind not in ("fault", "death", "loss")]
+    others = [line for line in others if not is_step(line)]
     processes = {name for line in others for name in (line.src, *line.dst)} - {"", HARNESS}
     servers = {event.src for event in events if event.kind == "start" and not event.text.endswith("clerk")}
 

@@ -47,7 +47,8 @@ def check_lines(story, events):
             continue
         event = events[line.event]
         assert line.time == event.t, line
-        if line.kind == "message":
+        _arrows(line, calls)
+        if line.kind in ("message", "reply"):
             _message(line, event, events, calls, [each for each in later if each.dst and each.id in line.calls])
             _counts(line, event, calls)
         elif line.kind == "summary":
@@ -57,8 +58,35 @@ def check_lines(story, events):
         else:
             checks = {"fault": _fault, "death": _fault, "loss": _losses, "failure": _failure}
             checks.get(line.kind, _other)(line, event, events)
+    _check_late_replies(story, events, calls)
+    story = story._replace(lines=[line for line in story.lines if line.kind != "reply"])
     _check_order(story, events)
     _check_held(story, events, calls)
+
+
+def _arrows(line, calls):
+    """Each end of an arrow says what the trace has about one of the line's calls on that link."""
+    for src, dst, fate in line.paths:
+        forward = [calls[number] for number in line.calls if (calls[number][0].src, calls[number][0].dst) == (src, dst)]
+        back = [calls[number] for number in line.calls if (calls[number][0].src, calls[number][0].dst) == (dst, src)]
+        if line.kind == "summary":
+            assert forward or any(times_of(call, "reply") for call in back), line
+            continue
+        kinds = {event.kind for event in forward[0]}
+        assert fate == "held" or ("arrive" in kinds) == (fate != "lost"), line
+        assert fate != "held" or "lose request" not in kinds or "arrive" in kinds, line
+        assert fate == "held" or ("lose reply" in kinds) == (fate == "reply lost"), line
+        assert fate != "reply held" or "reply" in kinds, line
+
+
+def _check_late_replies(story, events, calls):
+    """If a line says when a reply was back, one arrow leads from the server to the caller at that time."""
+    for line in story.lines:
+        for time in re.findall(f"(?:back at|[)}}], held back, arrives at) {TIME}", re.sub(QUOTED, '""', line.text)):
+            returns = [each for number in line.calls for each in calls.get(number, ()) if each.kind == "return"]
+            for event in (each for each in returns if f"{each.t:.4f}" == time):
+                rows = [(other.src, other.dst) for other in story.lines if events[other.event] is event]
+                assert rows.count((event.dst, (event.src,))) == 1, line
 
 
 def held_back(events):

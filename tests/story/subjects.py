@@ -6,7 +6,7 @@ import msgspec
 
 from labs.course import inherited_course
 from labs.story import build_story
-from labs.story.lines import texts_of
+from labs.story.lines import in_terminal, texts_of
 from labs.traces import events
 from tests.story.completeness import COLUMNS, check_differences, check_faults, check_rows
 from tests.story.evidence import check_lines
@@ -23,7 +23,8 @@ def check_story(header, trace):
 def text_of(story):
     """Return the story in the words of a terminal. It is not wrapped, so that a diff has one row for each event."""
     rows = [story.heading]
-    for line, text in zip(story.lines, texts_of(story.lines, COLUMNS), strict=True):
+    lines = in_terminal(story.lines)
+    for line, text in zip(lines, texts_of(lines, COLUMNS), strict=True):
         rows += [f"{line.time:.4f}  {text}", *(f"        ^ {remark}" for remark in line.remarks)]
     return "\n".join(rows)
 

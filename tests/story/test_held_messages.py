@@ -110,7 +110,7 @@ def test_a_broadcast_counts_as_one_held_message():
     assert 'pb-1 → pb-2,3,4: Forward(Key="other") → held back\n' in run.told(STALE, 3.1)
 
 
-def test_held_replies_of_several_servers_are_counted_in_a_line_without_an_arrow():
+def test_held_replies_of_several_servers_are_counted_in_a_line_with_an_arrow_from_each():
     run = lost_write(None)
     for peer in ("pb-2", "pb-3", "pb-4"):
         run.message(1.5, "pb-1", peer, "Forward", [{"Key": peer}])
@@ -119,7 +119,11 @@ def test_held_replies_of_several_servers_are_counted_in_a_line_without_an_arrow(
     story = run.told(STALE, 3.1)
     assert "1.5010  pb-2,3,4 → pb-1: Forward reply (3 times) → held back\n" in story
     assert "2.5000  3 held messages from pb-2,3,4 arrive at pb-1\n" in story
-    assert not any(line.src for line in story_of(HEADER, run.trace).lines if line.kind == "summary")
+    diagram = diagram_of(story_of(HEADER, run.trace).lines, run.trace)
+    name_at = {lane.x: lane.name for lane in diagram.lanes}
+    _, arrival = [row for row in diagram.rows if row.line.kind == "summary"]
+    ends = [(name_at[arrow.start], name_at[tip.x]) for arrow in arrival.arrows for tip in arrow.tips]
+    assert ends == [("pb-2", "pb-1"), ("pb-3", "pb-1"), ("pb-4", "pb-1")]
 
 
 def test_a_held_request_does_not_vanish_among_its_repeats():

@@ -57,8 +57,8 @@ def test_the_diagram_has_one_row_for_the_value_whose_arrow_is_the_first_request(
     run.message(2.0, "kv-0", "kv-2", "Tell", [{"Seq": 4, "V": PUT}])
     run.told(STALE, 3.1)
     (row,) = [row for row in diagram_of(story_of(HEADER, run.trace).lines, run.trace).rows if row.line.src == "kv-0"]
-    assert row.text.startswith("Offer for instance 4: Op(")
-    assert row.text.endswith("kv-0 → kv-2: Tell → Done")
+    assert row.text.startswith("Offer #4: Op(")
+    assert row.full_text.endswith("kv-0 → kv-2: Tell → Done")
     assert [tip.fate for tip in row.arrow.tips] == ["", "lost"]
 
 
