@@ -2,7 +2,8 @@
 
 * `collect_results`: Collects the results, failures and traces of a run.
 * `columnar_trace`: Packs a trace, so that the page stays small and opens fast.
-* `sequence_diagram`: Lays out the story of a failure as a sequence diagram, which `sequence_diagram.html` draws.
+* `sequence_diagram`: Lays out the story of a failure as a sequence diagram, which `sequence.html` draws.
+* `whole_messages`: The requests and replies to which a row of that diagram unfolds.
 * `saved_diagrams`: Keeps these diagrams for the students' pages of `lab grade`.
 * `page`: Writes the page.
 * `show_command`: `lab show` makes the report and opens it in a browser.

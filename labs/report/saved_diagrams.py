@@ -26,7 +26,16 @@ class SavedDiagram(NamedTuple):
 
 def write(run: Path, diagrams: Mapping[str, SavedDiagram]) -> None:
     """Write diagrams into the folder of a run. Each key is the `Failure.folder` of its failure."""
-    (run / DIAGRAMS_FILE).write_bytes(msgspec.json.encode(diagrams))
+    fitted = {folder: _fitted(saved) for folder, saved in diagrams.items()}
+    (run / DIAGRAMS_FILE).write_bytes(msgspec.json.encode(fitted))
+
+
+def _fitted(saved: SavedDiagram) -> SavedDiagram:
+    """Leave out the whole messages of a diagram that would be too long to be kept."""
+    if len(msgspec.json.encode(saved)) <= MAX_DIAGRAM_LENGTH:
+        return saved
+    rows = [row._replace(messages=()) for row in saved.diagram.rows]
+    return saved._replace(diagram=saved.diagram._replace(rows=rows))
 
 
 def read(run: Path) -> dict[str, str]:

@@ -44,7 +44,9 @@ def build(version, simulation_builds, tmp_path_factory):
         folder = shutil.copytree(RESTLESS, tmp_path_factory.mktemp("go") / "mine")
         (folder / "go.mod").write_text(f"module mine\ngo 1.{version}\n")  # from 1.24 on, rand.Seed does nothing
         edit(folder)
-        return build_for_simulation(commands(read_course(""), folder)[PACKAGE], simulation_builds, with_lines=with_lines)
+        return build_for_simulation(
+            commands(read_course(""), folder)[PACKAGE], simulation_builds, with_lines=with_lines
+        )
 
     return build
 

@@ -94,10 +94,12 @@ def test_the_first_diagrams_are_drawn_without_the_files_of_the_run(tmp_path):
     tests = failed(right(tmp_path / "ann"), tmp_path / "run/1", many)
     shutil.rmtree(tmp_path / "run")
     page = student_page.page(grade("ann", tests=tests), "")
-    assert page.count('<div class="story"') == jobs.MAX_DIAGRAMS
+    assert page.count('<div class="story by-focus"') == jobs.MAX_DIAGRAMS
     assert "&lt;i&gt;lost&lt;/i&gt; in core.py" in page
     tests[0].diagram = saved_diagrams.compress('["another release"]')
-    assert student_page.page(grade("ann", tests=tests), "").count('<div class="story"') == jobs.MAX_DIAGRAMS - 1
+    assert (
+        student_page.page(grade("ann", tests=tests), "").count('<div class="story by-focus"') == jobs.MAX_DIAGRAMS - 1
+    )
 
 
 def test_a_page_is_drawn_again_only_after_a_change(tmp_path):

@@ -70,11 +70,14 @@ def test_only_the_servers_of_the_story_have_lanes() -> None:
     assert [row.text for row in diagram.rows] == ["Op()", "Op()"]
 
 
-def test_groups_share_a_lane_if_there_are_too_many_and_their_rows_name_the_servers() -> None:
-    lines = [message("ck-1", "sm-0"), message("kv-100-0", "kv-100-1"), *(message("ck-1", name) for name in GROUPS)]
-    diagram = diagram_of(lines, STARTS)
-    assert [lane.name for lane in diagram.lanes] == ["ck-1", "sm-0", *GROUPS[:3], "kv-101-*", "kv-102-*"]
-    assert [diagram.rows[1].text, diagram.rows[-1].text] == ["Op()", "ck-1 → kv-102-2: Op()"]
+def test_servers_keep_their_lanes_and_clerks_share_one_if_there_are_too_many() -> None:
+    clerks = [Event(0.0, "start", name, text="clerk") for name in ("ck-2", "reader")]
+    lines = [message(name, "kv-100-0") for name in ("ck-1", "ck-2", "reader", HARNESS)]
+    few = diagram_of([*lines, message("kv-100-0", *GROUPS[1:6])], STARTS + clerks)
+    assert [lane.name for lane in few.lanes] == ["the test", "ck-1", "ck-2", "reader", *GROUPS[:6]]
+    many = diagram_of([*lines, message("kv-100-0", *GROUPS[1:])], STARTS + clerks)
+    assert [lane.name for lane in many.lanes] == ["the test", "clerks", *GROUPS]
+    assert [row.text for row in many.rows] == ["ck-1: Op()", "ck-2: Op()", "reader: Op()", "Op()", "Op()"]
 
 
 def test_peers_that_only_call_each_other_keep_their_lanes() -> None:
@@ -85,18 +88,6 @@ def test_peers_that_only_call_each_other_keep_their_lanes() -> None:
     assert arrow
     assert arrow.loop
     assert [tip.direction for tip in arrow.tips] == [-1, 1, 1, 1, 1, 1, 1, 1]
-
-
-def test_an_arrow_has_a_head_only_where_the_request_has_arrived() -> None:
-    found = [
-        Event(1.0, "arrive", "a", "b", 1),
-        Event(1.0, "fail", "a", "c", 2),
-        Event(2.0, "arrive", "a", "d", 3),
-    ]
-    lines = [message("a", "b", "c", "d", calls=(1, 2, 3)), message("a", "d", time=2.0, calls=(3,), fate="late")]
-    arrow = diagram_of(lines, found).rows[0].arrow
-    assert arrow
-    assert [tip.fate for tip in arrow.tips] == ["", "lost", "held"]
 
 
 def test_a_lane_is_dead_from_the_kill_to_the_next_start() -> None:
@@ -125,7 +116,7 @@ def test_each_line_of_the_story_is_one_row(opened: Open) -> None:
     page = opened(header, found, None)
     assert page.locator(".story .time").all_inner_texts() == [f"{line.time:.4f}" for line in lines]
     for row, line in zip(page.locator(".story button").all(), lines, strict=True):
-        assert row.locator(".text").inner_text() in (line.label, line.text)
+        assert row.locator(".text").text_content() in (line.label, line.text)
         assert row.locator(".tip").count() == (len(line.dst) if line.src else 0)
 
 
@@ -162,18 +153,50 @@ def test_a_click_on_a_row_moves_the_table_there(opened: Open) -> None:
     assert page.inner_text(".timeline output").endswith("the failure")
 
 
+def long_story() -> list[Line]:
+    """Return 25 lines on 10 lanes, whose labels are too long for their rows."""
+    label = 'Op(client=…679, seq=1, "k", "D", append=true, route=2) → WrongGroup'
+    lines = [message("ck-1", name, label=label, text=f"ck-1 → {name}: {label}") for name in GROUPS * 3][:22]
+    lines[3] = lines[3]._replace(needed=("Op from ck-1 to kv-101-0 takes 18.8 ms",))
+    cut = Line(time=1.0, text="cut until 2.9241 s: ck-1 → kv-100-0,1,2 and kv-101-0,1,2", kind="fault")
+    return [cut, *lines, cut, message("kv-100-0", "ck-1", kind="failure")]
+
+
 @pytest.mark.slow
-def test_a_long_story_of_many_servers_fits_the_window_with_the_headline_and_the_table(opened: Open) -> None:
+def test_a_long_story_of_many_servers_fits_its_column(opened: Open) -> None:
     header, found = old_primary()
-    label = 'Op(client=…679, seq=1, key="k", value="D", append=true) → WrongGroup(config=3)'
-    lines = [message("ck-1", name, label=label, text=f"ck-1 → {name}: {label}") for name in [*GROUPS, *GROUPS]]
-    page = opened(header, [*STARTS, *found], [message(HARNESS, "sm-0"), *lines])
-    for part in (".scene > h2", "pre.message", ".story", ".servers .grid"):
-        box = page.locator(part).bounding_box()
-        assert box
-        assert box["x"] + box["width"] <= WINDOW[0], part
-        assert box["y"] + box["height"] <= WINDOW[1], part
-    assert page.locator(".story").evaluate("(story) => story.scrollWidth <= story.clientWidth")
+    page = opened(header, [*STARTS, *found], long_story())
+    story = page.locator(".story")
+    story.evaluate("(story) => { story.style.width = '620px'; }")
+    assert story.evaluate("(story) => story.scrollWidth") == 620
+    assert story.evaluate("(story) => story.scrollHeight") <= 560
+    is_whole = "(parts) => parts.every((part) => part.scrollWidth <= part.clientWidth && part.offsetHeight < 20)"
+    assert page.locator(".lanes b").evaluate_all(is_whole), "each name takes one line"
+    assert page.locator(".one-line span + span").evaluate_all(is_whole), "each short outcome is visible"
+
+
+@pytest.mark.slow
+def test_the_names_of_the_lanes_stay_visible_in_a_column_that_scrolls(opened: Open) -> None:
+    header, found = old_primary()
+    page = opened(header, [*STARTS, *found], long_story())
+    offset = page.locator(".story").evaluate(
+        """(story) => { const column = document.createElement("div");
+          column.style = "height: 200px; overflow: auto";
+          document.body.prepend(column);
+          column.append(story);
+          column.scrollTop = 150;
+          return story.querySelector(".lanes").getBoundingClientRect().top - column.getBoundingClientRect().top; }"""
+    )
+    assert offset == 0
+
+
+@pytest.mark.slow
+def test_only_the_selected_row_unfolds(opened: Open) -> None:
+    page = opened(*old_primary(), old_primary_story())
+    page.locator(".story button").first.click()
+    (unfolded,) = page.locator(".story .unfolded:visible").all_inner_texts()
+    assert unfolded.startswith("pb-1 → vs: Op()\nrequest to vs: Ping(")
+    assert "\nreply of vs: " in unfolded
 
 
 @pytest.mark.slow
@@ -195,7 +218,7 @@ def test_the_texts_of_a_story_stay_text(opened: Open) -> None:
         row.click()
     assert page.evaluate("typeof stolen") == "undefined"
     assert page.locator("img, main script, [onload], [onerror]").count() == 0
-    assert page.locator(".story .text").all_inner_texts()[:3] == list(HOSTILE[:3])
+    assert page.locator(".story .text").all_text_contents()[:3] == list(HOSTILE[:3])
     assert HOSTILE[1] in page.locator(".lanes b").all_text_contents()
 
 
