@@ -15,7 +15,8 @@ Without a test's name, `lab debug` and `lab shrink` open a run of the last failu
 * `divergence`: Finds where the run first differs from one that passes.
 * `worker_client`: Runs the test in a worker process, and asks that process for the state of the servers.
 * `debug_worker`: The worker process. `worker_protocol` defines the messages between `worker_client` and this process.
-* `inspection`: Reads the state of the servers in the worker process, and `state_formatting` turns it into text.
+* `inspection`: Reads the state of the servers in the worker process, and `state_lines` turns it into text.
+* `variable_search`: Finds the moments at which a variable changes.
 * `event_lines`: Describes an event in one line.
 
 `lab shrink` makes a run as small as possible (`shrinking`), and `lab replay` runs the result again (`replay_command`).

@@ -17,7 +17,7 @@ from labs.catalogue.selection import select_one
 from labs.course import Course
 from labs.debugger.schedule_files import CHANGED_RUN_NOTE, Schedule, job_of, run
 from labs.debugger.session import CommandRefused, DebugSession
-from labs.debugger.shell import NO_GO_VARIABLES_MESSAGE, Shell
+from labs.debugger.shell import Shell
 from labs.debugger.worker_client import DebugWorkerClient
 from labs.repl.loop import run_repl
 from labs.runner.attempts import NOT_TRIGGERED_NOTE
@@ -134,7 +134,5 @@ def _introduce(console: Console, debugged: DebuggedRun, session: DebugSession) -
         console.print(Text(go_warning, "yellow"))
     elif schedule and outcome.sim.digest != schedule.digest:
         console.print(Text(CHANGED_RUN_NOTE, "yellow"))
-    if outcome.sim.go:
-        console.print(Text(NO_GO_VARIABLES_MESSAGE))
     hint = "`failure` goes to the moment that shows why, " if outcome.status != "passed" else ""
     console.print(Text(f"{hint}`help` lists the commands", "dim"))

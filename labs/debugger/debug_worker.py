@@ -4,15 +4,18 @@ The code of a submission runs only in this process, and never in the one that re
 """
 
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from contextvars import Context
-from typing import BinaryIO, Final, TypeVarTuple, Unpack
+from typing import Any, BinaryIO, Final, TypeVarTuple, Unpack
 
 import msgspec
 
+from common.mistakes import timers_paused
 from labs.cluster.choices import DELAY_PREFIX, Choice
 from labs.cluster.outcome import Outcome
 from labs.debugger.inspection import snapshot_run
-from labs.debugger.worker_protocol import RecordedRun, RequestFailed, RunRequest
+from labs.debugger.variable_search import RunningSearch
+from labs.debugger.worker_protocol import RecordedRun, RequestFailed, RunRequest, Search, SearchProgress
 from labs.simulation.errors import SimulationError
 from labs.simulation.event_loop import SimHandle, SimLoop
 from labs.simulation.one_run import RunContext, run
@@ -27,6 +30,8 @@ NOT_REPEATABLE_MESSAGE: Final = (
     "when the run was repeated, it did not reach this moment. Something in the servers does not depend on the seed"
     " alone."
 )
+MOMENTS_PER_PROGRESS: Final = 50
+"""A search reports its progress after this many moments."""
 
 
 class RunAbandoned(SimulationError):
@@ -41,6 +46,13 @@ class DebugLoop(SimLoop):
         self.cluster: SimCluster
         self.chosen: dict[int, tuple[SimHandle, float, Choice]] = {}
         """For each message in flight, by `id(timer)`: its timer, when it was set, and the choice of the delay."""
+        self.have_run: set[str] = set()
+        """The names of the servers whose callbacks have run. A search empties this at each moment."""
+        self.before_callback = self._note_owner
+
+    def _note_owner(self, owner: Any, _is_timer: bool) -> None:
+        if owner is not None:
+            self.have_run.add(owner.name)
 
     def call_at(  # type: ignore[override]
         self, when: float, callback: Callable[[Unpack[Ts]], object], *args: *Ts, context: Context | None = None
@@ -66,21 +78,22 @@ class DebugContext(RunContext):
         self.events: list[Event] = []
         self._stop = order.stop
         self._reached = reached
-        """Called when the run stops. It sends the run's state to the user, and returns the time of the next stop."""
+        """Called when the run stops. It looks at the run's state, and returns the time of the next stop."""
 
     def enter(self, cluster: SimCluster) -> None:
         self.loop.cluster = cluster
         if self._stop is not None and self._stop < 0:  # the user is at the beginning, before the first event
-            self._send_snapshot()
+            self._look()
 
     def _on_event(self, event: Event) -> None:
         self.events.append(event)
         if self._stop is not None and event.t >= self._stop:
             self._stop = None
-            self.loop.interrupt(self._send_snapshot)
+            self.loop.interrupt(self._look)
 
-    def _send_snapshot(self) -> None:
-        self._stop = self._reached(self.loop.cluster)
+    def _look(self) -> None:
+        with timers_paused():  # reading a large state is no endless loop of a server
+            self._stop = self._reached(self.loop.cluster)
 
 
 class DebugWorker:
@@ -106,7 +119,8 @@ class DebugWorker:
                 order = next(self._orders, None)
             if order is None:
                 return
-            self._serve(order)
+            with suppress(RunAbandoned):  # it escapes from a run that was stopped before its first event
+                self._serve(order)
 
     def _serve(self, order: RunRequest) -> None:
         try:
@@ -115,14 +129,45 @@ class DebugWorker:
             send_answer(self._answers, RequestFailed(str(error)))
             return
         if order.stop is None:
+            self._record(order)
+        elif order.search is None:
+            self._inspect(order)
+        else:
+            self._search(order, order.search)
+
+    def _record(self, order: RunRequest) -> None:
+        context = DebugContext(order, lambda cluster: 0.0)
+        outcome = self._run(order, context)
+        if outcome.sim.busy:  # end where the loop begins, as the run of `lab test` does
+            order.job.stop_at = outcome.sim.busy
             context = DebugContext(order, lambda cluster: 0.0)
             outcome = self._run(order, context)
-            if outcome.sim.busy:  # end where the loop begins, as the run of `lab test` does
-                order.job.stop_at = outcome.sim.busy
-                context = DebugContext(order, lambda cluster: 0.0)
-                outcome = self._run(order, context)
-            send_answer(self._answers, RecordedRun(outcome, context.events))
+        send_answer(self._answers, RecordedRun(outcome, context.events))
+
+    def _search(self, order: RunRequest, search: Search) -> None:
+        running = RunningSearch(search)
+
+        def reached(cluster: SimCluster) -> float:
+            """Look at one moment, and return the time of the next. Raises `RunAbandoned` after the last one."""
+            running.look(cluster, context.loop.have_run)
+            context.loop.have_run.clear()
+            if running.is_done:
+                send_answer(self._answers, running.found)
+                raise RunAbandoned
+            if running.moments_seen % MOMENTS_PER_PROGRESS == 0:
+                send_answer(self._answers, SearchProgress(running.moments_seen))
+            return search.times[running.moments_seen]
+
+        context = DebugContext(order, reached)
+        outcome = self._run(order, context)
+        if running.is_done:
             return
+        if outcome.sim.runaway and running.moments_seen == len(search.times) - 1:
+            send_answer(self._answers, running.found)  # the last moment has an endless loop, and so no end
+        else:
+            self._report_unreached(outcome)
+
+    def _inspect(self, order: RunRequest) -> None:
         current_order = order  # the latest `RunRequest` for this run
 
         def reached(cluster: SimCluster) -> float:
@@ -139,6 +184,7 @@ class DebugWorker:
                     raise RunAbandoned
                 if (
                     next_order.stop is None
+                    or next_order.search is not None
                     or not _same_run(current_order, next_order)
                     or next_order.stop < current_order.stop
                 ):
@@ -152,10 +198,10 @@ class DebugWorker:
         outcome = self._run(order, context)
         # If the run has ended by itself, it has never reached the moment at which it should stop.
         if self._waiting is None and outcome.finding.error != RunAbandoned.__name__:
-            send_answer(
-                self._answers,
-                RequestFailed(f"{NOT_REPEATABLE_MESSAGE}\n{outcome.message}".rstrip()),
-            )
+            self._report_unreached(outcome)
+
+    def _report_unreached(self, outcome: Outcome) -> None:
+        send_answer(self._answers, RequestFailed(f"{NOT_REPEATABLE_MESSAGE}\n{outcome.message}".rstrip()))
 
     def _run(self, order: RunRequest, context: DebugContext) -> Outcome:
         test, rules = load(order.job)

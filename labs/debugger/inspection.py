@@ -8,17 +8,16 @@ from typing import Any, Final
 
 from common.snapshot import await_chain
 from labs.cluster.choices import Choice
-from labs.cluster.disks import MemoryDisk
 from labs.cluster.hang_report import describe_cuts
 from labs.course.tracebacks import is_user_code
-from labs.debugger.state_formatting import fields_of, fields_of_disk
 from labs.debugger.worker_protocol import MessageInFlight, RunSnapshot, ServerSnapshot, TaskSnapshot, Timer
 from labs.linearizability.operation_text import describe
 from labs.simulation.event_loop import OWNER, SimHandle, all_tasks
 from labs.simulation.go_process import GoProcess
-from labs.simulation.network import Network, SimCall, SimHost, SimMessage, SimProcess
+from labs.simulation.network import Network, SimCall, SimMessage, SimProcess
 from labs.simulation.sim_cluster import SimCluster
 from labs.support.text import printable_line
+from labs.traces.variables import Unreadable
 
 LOG_TAIL_LINES: Final = 30
 """Only this many lines from the end of each server's log are shown."""
@@ -53,18 +52,17 @@ def _server(cluster: SimCluster, name: str) -> ServerSnapshot:
     role = cluster._started[name][0]
     state = ", ".join(cluster.faults_of(name)) or snapshot.state
     result = ServerSnapshot(name, role, state, log=[printable_line(line) for line in lines])
+    try:
+        result.variables = cluster.variables(name)
+    except Unreadable as error:
+        result.unreadable = str(error)
     if process is not None and process.alive:
-        if process.handlers is not None:
-            result.fields = fields_of(process.handlers, (SimHost, SimProcess, Network, MemoryDisk))
         result.tasks = _tasks(cluster, process)
         if cluster.language == "go":
             result.tasks = [
                 TaskSnapshot(f"{each.name} {each.activity}", each.places, "goroutine") for each in snapshot.tasks
             ]
         result.calls = [f"{call.to}: {call.request}, for {1000 * call.seconds:.1f} ms" for call in snapshot.calls]
-    if name in cluster.disks:
-        files = cluster.disks[name].files
-        result.fields += fields_of_disk({file: files.read(file) for file in files.names()})
     return result
 
 

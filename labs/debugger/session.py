@@ -6,13 +6,23 @@ again up to that moment. It is the same run, because everything in it comes from
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Final, NamedTuple, Protocol
+from typing import Final, Protocol
 
 from labs.cluster.choices import INFINITE_DELAY, Choice
 from labs.cluster.outcome import Outcome
 from labs.debugger.divergence import NearestPassingRun, nearest_passing_run
 from labs.debugger.timeline import EventPredicate, Timeline
-from labs.debugger.worker_protocol import Field, MessageInFlight, RecordedRun, RunSnapshot, ServerSnapshot
+from labs.debugger.variable_search import NameMatcher
+from labs.debugger.worker_protocol import (
+    ChangeText,
+    FoundChanges,
+    MessageInFlight,
+    RecordedRun,
+    RunSnapshot,
+    Search,
+    ServerSnapshot,
+    VariableName,
+)
 from labs.repl.grammar import BadCommand
 from labs.traces.events import Event
 from labs.traces.history import Operation
@@ -36,6 +46,9 @@ class DebugBackend(Protocol):
         Raises `CommandRefused`.
         """
 
+    def search(self, overrides: Sequence[Choice], search: Search, progress: Callable[[int], object]) -> FoundChanges:
+        """Find the changes of a variable. `progress` gets the number of moments so far. Raises `CommandRefused`."""
+
 
 class CommandRefused(BadCommand):
     """A command is not possible in this run or at this moment. The message says why."""
@@ -51,13 +64,8 @@ class RunChange:
     """The position in the run at which the user made the change."""
 
 
-class Difference(NamedTuple):
-    """A part of a server's state that has changed."""
-
-    path: str
-    before: str | None
-    """None if the part did not exist before."""
-    after: str | None
+class VariableNotFound(CommandRefused):
+    """No server has a variable with this name in the part of the run that was searched."""
 
 
 class DebugSession:
@@ -69,6 +77,8 @@ class DebugSession:
         """All recorded runs. The key is the choices that were changed."""
         self._snapshots: dict[int, RunSnapshot] = {}
         """For each position in the current run that was shown so far, the state of the servers."""
+        self._searches: dict[VariableName, tuple[int, FoundChanges]] = {}
+        """For each variable that was searched backward: a position, and the changes from the beginning up to it."""
         self.changes: list[RunChange] = []
         self.place = 0
         self.timeline = self._record([])
@@ -97,6 +107,15 @@ class DebugSession:
     def server(self, name: str) -> ServerSnapshot:
         """Return the state of a server or clerk at the current position. Raises `CommandRefused`."""
         return server_in(self.snapshot, name)
+
+    def has_variable(self, name: VariableName) -> bool:
+        """Whether a server has a variable with this name, now or at the end of the run. Raises `CommandRefused`."""
+        sim, end = self.timeline.outcome.sim, len(self.timeline)
+        if sim.runaway or sim.busy:  # the last moment has an endless loop, and so no state
+            end = max(0, end - 1)
+        matcher = NameMatcher(name)
+        servers = (server for place in (min(self.place, end), end) for server in self.snapshot_at(place).servers)
+        return any(matcher.is_in(server.variables) for server in servers if server.variables is not None)
 
     @property
     def failure(self) -> int:
@@ -136,6 +155,40 @@ class DebugSession:
             direction = "before" if back else "after"
             raise CommandRefused(f"there is no {description} {direction} this moment")
         self.place = place
+
+    def find_change(self, name: VariableName, back: bool, progress: Callable[[int, int], object]) -> list[ChangeText]:
+        """Go to just after the next change of a variable, or the last one if `back` is true, and return that change.
+
+        `progress` gets the number of moments that were searched, and of those to search. Raises `CommandRefused`.
+        """
+        if back:
+            first, found = 0, self._changes_so_far(name, progress)
+            index = max((index for index in found.moments if index < self.place), default=None)
+        else:
+            first = self.place
+            found = self._search(name, range(first, len(self.timeline) + 1), True, progress)
+            index = min(found.moments, default=None)
+        if index is not None:
+            self.place = first + index
+            return found.moments[index]
+        direction = "before" if back else "after"
+        if found.exists:
+            variable = f"{name.server}.{name.path}" if name.server else name.path
+            raise CommandRefused(f"{variable} does not change {direction} this moment")
+        owner = f"{name.server} has no" if name.server else "no server has a"
+        raise VariableNotFound(found.unreadable or f"{owner} variable {name.path} {direction} this moment")
+
+    def _changes_so_far(self, name: VariableName, progress: Callable[[int, int], object]) -> FoundChanges:
+        """Return the changes up to here, by position. They are kept, because the user often goes back further."""
+        if name not in self._searches or self._searches[name][0] < self.place:
+            self._searches[name] = self.place, self._search(name, range(self.place + 1), False, progress)
+        return self._searches[name][1]
+
+    def _search(
+        self, name: VariableName, places: range, only_first: bool, progress: Callable[[int, int], object]
+    ) -> FoundChanges:
+        search = Search(name, [self.timeline.time(place) for place in places], only_first)
+        return self._backend.search(self.overrides, search, lambda seen: progress(seen, len(places)))
 
     # --- choosing ----------------------------------------------------------------------------------------------------
 
@@ -210,6 +263,7 @@ class DebugSession:
         self.timeline = self._record([change.choice for change in changes])
         self.changes = changes
         self._snapshots = {}
+        self._searches = {}
 
     def _record(self, overrides: list[Choice]) -> Timeline:
         key = tuple((choice.of, choice.number, choice.value) for choice in overrides)
@@ -271,30 +325,6 @@ def server_in(snapshot: RunSnapshot, name: str) -> ServerSnapshot:
             return server
     names = ", ".join(server.name for server in snapshot.servers) or "none has started yet"
     raise CommandRefused(f"there is no server or clerk {name!r}. There are: {names}")
-
-
-def differences(before: ServerSnapshot | None, after: ServerSnapshot) -> list[Difference]:
-    """Return the parts of a server's state that have changed."""
-    old = _paths(before.fields) if before is not None else {}
-    new = _paths(after.fields)
-    changed = [Difference(path, old.get(path), value) for path, value in new.items() if old.get(path) != value]
-    gone = [Difference(path, value, None) for path, value in old.items() if path not in new]
-    return changed + gone
-
-
-def _paths(fields: Sequence[Field]) -> dict[str, str]:
-    """Return the values by path.
-
-    If several fields have the same path, such as the items of a set, add a number to the path.
-    """
-    values: dict[str, str] = {}
-    for path, value in fields:
-        name, number = path, 1
-        while name in values:
-            number += 1
-            name = f"{path} ({number})"
-        values[name] = value
-    return values
 
 
 def _is_same_choice(one: Choice, other: Choice) -> bool:

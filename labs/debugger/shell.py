@@ -11,13 +11,23 @@ from rich.text import Text
 from labs.debugger.divergence import TIMING_INDEPENDENT_KINDS, Divergence, first_divergences, with_simplest_outcome
 from labs.debugger.event_lines import describe_message
 from labs.debugger.schedule_files import describe
-from labs.debugger.session import CommandRefused, DebugSession, Difference, differences, label_messages, server_in
+from labs.debugger.session import CommandRefused, DebugSession, VariableNotFound, label_messages, server_in
+from labs.debugger.state_lines import change_line, change_text, state_lines
 from labs.debugger.timeline import Instant, Timeline, is_fault, is_operation, message_to
-from labs.debugger.worker_protocol import MessageInFlight, ServerSnapshot, TaskSnapshot
+from labs.debugger.variable_search import parse_name
+from labs.debugger.worker_protocol import (
+    ChangeText,
+    MessageInFlight,
+    RunSnapshot,
+    ServerSnapshot,
+    TaskSnapshot,
+    VariableName,
+)
 from labs.repl.grammar import Arguments, BadCommand, Command, complete, find, format_help
 from labs.screen.animation import animated
 from labs.support.text import printable_line, shown
 from labs.traces.events import Event
+from labs.traces.variables import Value, changes
 
 CONTEXT_MOMENTS: Final = 5
 """`events` shows this many moments before and after the current one."""
@@ -32,10 +42,6 @@ MAX_DIFFERENCES_SHOWN: Final = 8
 INDENT: Final = " " * 23
 """Stands before each change of state, so that it is indented below the events of its moment."""
 
-NO_GO_VARIABLES_MESSAGE: Final = (
-    "The debugger cannot show the variables of a server in Go. Print them with log.Printf, and read them with `log`."
-)
-
 
 class Shell:
     """Carries out the commands of a user."""
@@ -45,7 +51,7 @@ class Shell:
         self.console = console
         self._save = save
         """Saves the run as a schedule, and returns the command that replays it."""
-        self._seen: dict[str, tuple[int, ServerSnapshot]] = {}
+        self._seen: dict[str, tuple[int, Value]] = {}
         """For each server, the state that was last shown to the user, and the moment to which it belongs."""
         self._line = ""
         """The last line that was run."""
@@ -101,21 +107,25 @@ class Shell:
         self.show()
 
     def next(self, given: Arguments) -> None:
-        """Go to the next event that matches WHAT: a server, `op`, `fault`, or any text.
+        """Go to the next WHAT: an event of a server, `op`, `fault`, a change of a variable, or any text.
 
         next pb-1      a request or a reply reaches pb-1, or it learns that no reply will come
         next op        a client starts an operation, or gets its answer
         next fault     a server is killed or paused, a link is cut, a message is lost, …
+        next ballot    a variable or field with this name changes; also log[0].ballot, or px-1.ballot for one server
         next Forward   an event that contains this text: a method, a value, a number such as #57, a word in a log
+
+        A word that is in events too means the variable, if a server has one with that name now or at the end of the
+        run. For the events, add what stands next to the word, as in `next ballot=`.
         """
         self._find(" ".join(given["WHAT"]), back=False)
 
     def last(self, given: Arguments) -> None:
-        """Go back to the last event that matches WHAT. WHAT can be the same as for `next`."""
+        """Go back to the last WHAT, such as an event or a change of a variable. See `help next`."""
         self._find(" ".join(given["WHAT"]), back=True)
 
     def _find(self, query: str, back: bool) -> None:
-        timeline = self.session.timeline
+        found: list[ChangeText] = []
         if query == "fault":
             self.session.find(is_fault, "fault", back)
         elif query == "op":
@@ -123,8 +133,36 @@ class Shell:
         elif query in self.names():
             self.session.find(message_to(query), f"message that reaches {query}", back)
         else:
-            self.session.find(lambda event: timeline.mentions(event, query), f"event with {query!r} in it", back)
-        self.show()
+            found = self._find_variable_or_text(query, back)
+        self.show(found)
+
+    def _find_variable_or_text(self, query: str, back: bool) -> list[ChangeText]:
+        """Go to a change of a variable, and return it. Or go to an event with this text."""
+        timeline = self.session.timeline
+        name = parse_name(query, self.names())
+
+        def has_text(event: Event) -> bool:
+            return timeline.mentions(event, query)
+
+        if name is not None and (name.server or self.session.has_variable(name)):
+            return self._find_change(name, back)
+        try:
+            self.session.find(has_text, f"event with {query!r} in it", back)
+        except CommandRefused as no_event:
+            if name is None or timeline.forward(0, has_text) is not None:
+                raise
+            try:
+                return self._find_change(name, back)
+            except VariableNotFound as no_variable:
+                raise CommandRefused(f"{no_event}, and {no_variable}") from None
+        return []
+
+    def _find_change(self, name: VariableName, back: bool) -> list[ChangeText]:
+        words = f"looking for changes of {printable_line(name.path)}"
+        with animated(self.console.status(Text(words))) as status:
+            return self.session.find_change(
+                name, back, lambda seen, total: status.update(Text(f"{words}: {seen} of {total} moments"))
+            )
 
     def goto(self, given: Arguments) -> None:
         """Go to the moment with this number, to a time such as 1.5s, or to `start` or `end`."""
@@ -150,24 +188,20 @@ class Shell:
 
     # --- showing -----------------------------------------------------------------------------------------------------
 
-    def show(self) -> None:
-        """Show the moment that has just happened, and what it changed."""
+    def show(self, found: Sequence[ChangeText] = ()) -> None:
+        """Show the moment that has just happened, and what it changed. What a search has `found` comes first."""
         session = self.session
         moment = session.timeline.at(session.place)
         if moment is None:
             self.console.print("the beginning: nothing has happened yet")
             return
         self._moment(session.place, moment)
-        before, after = session.snapshot_at(session.place - 1), session.snapshot
-        old = {server.name: server for server in before.servers if server.fields}
-        changes = []
-        for server in after.servers:
-            if server.name in old and server.state != "killed":
-                changes += [(server.name, difference) for difference in differences(old[server.name], server)]
-        for name, difference in changes[:MAX_DIFFERENCES_SHOWN]:
-            self.console.print(_difference(name, difference))
-        if len(changes) > MAX_DIFFERENCES_SHOWN:
-            self.console.print(Text(f"{INDENT}… and {len(changes) - MAX_DIFFERENCES_SHOWN} more changes", "dim"))
+        stepped = _changes_between(session.snapshot_at(session.place - 1), session.snapshot)
+        changed = list(dict.fromkeys([*found, *stepped]))
+        for change in changed[:MAX_DIFFERENCES_SHOWN]:
+            self.console.print(Text(INDENT) + change_line(change))
+        if len(changed) > MAX_DIFFERENCES_SHOWN:
+            self.console.print(Text(f"{INDENT}… and {len(changed) - MAX_DIFFERENCES_SHOWN} more changes", "dim"))
         if session.place == len(session.timeline):
             self.verdict()
 
@@ -205,6 +239,7 @@ class Shell:
         """Show the state of servers, and what they are waiting for.
 
         Name servers, parts of their state, or both. Values that have changed since you last looked are marked.
+        A part can be an entry that is not shown otherwise, such as log[3].
         """
         words = given.get("PARTS", [])
         snapshot = self.session.snapshot
@@ -217,34 +252,24 @@ class Shell:
             servers = [server for server in snapshot.servers if server.state != "killed"]
         if not servers:
             raise CommandRefused("no server is running yet. Use `step` to continue")
-        is_go = bool(self.session.timeline.outcome.sim.go)
-        if parts and is_go:
-            raise CommandRefused(f"there is no server {shown(parts[0])}. {NO_GO_VARIABLES_MESSAGE}")
-        paths = [field.path for server in servers for field in server.fields]
-        if parts and not any(_matches(path, parts) for path in paths):
+        if parts and not any(state_lines(server.variables, names=parts) for server in servers if server.variables):
+            if all(server.variables is None for server in servers):
+                raise CommandRefused(f"the variables of {servers[0].name} cannot be read: {servers[0].unreadable}")
             raise CommandRefused(f"no server ({', '.join(sorted(known))}) and no part of their state has this name")
         for server in servers:
             self._server(server, parts)
-        if is_go:
-            self.console.print(Text(NO_GO_VARIABLES_MESSAGE, "dim"))
 
     def _server(self, server: ServerSnapshot, parts: list[str]) -> None:
         """Show the state of a server. If `parts` is not empty, show only fields whose names contain one of them."""
         seen_at, before = self._seen.get(server.name, (None, None))
-        self._seen[server.name] = self.session.place, server
         since = "" if seen_at is None or seen_at == self.session.place else f", changes since moment {seen_at}"
         self.console.print(Text.assemble((server.name, "bold"), f" ({server.role}, {server.state}{since})"))
-        changed = {each.path: each for each in differences(before, server)} if before is not None else {}
-        for path, value in server.fields:
-            if parts and not _matches(path, parts):
-                continue
-            if path in changed:
-                self.console.print(Text.assemble(f"  {path} = ", (value, "bold yellow"), _was(changed[path])))
-            else:
-                self.console.print(Text(f"  {path} = {value}"))
-        for difference in changed.values():
-            if difference.after is None:
-                self.console.print(Text(f"  {difference.path} is gone, was {difference.before}", "yellow"))
+        if server.variables is None:
+            self.console.print(Text(f"  its variables cannot be read: {server.unreadable}", "dim"))
+        else:
+            self._seen[server.name] = self.session.place, server.variables
+            for line in state_lines(server.variables, before, parts):
+                self.console.print(line)
         if parts:
             return
         for call in server.calls:
@@ -456,7 +481,8 @@ class Shell:
 HELP_INTRO: Final = """
 A run is a sequence of moments. `step` goes to the next one, and shows what it changed in the servers.
 Begin at the end: `failure` goes to the moment that shows why the run fails. From there `last pb-1` goes back to the
-last message that reached pb-1, and `state pb-1` shows what pb-1 knew at that moment.
+last message that reached pb-1, and `state pb-1` shows what pb-1 knew at that moment. If a variable such as `view` has a
+wrong value, `last pb-1.view` goes back to the moment at which it got that value.
 You can also change what happens: `flight` lists the messages in flight. `deliver` one of them next, or `drop` it, and
 see whether the test still fails. An empty line repeats the last command."""
 
@@ -511,8 +537,13 @@ def _without_tracebacks(events: Sequence[Event]) -> Iterator[Event]:
             yield event
 
 
-def _matches(path: str, parts: Sequence[str]) -> bool:
-    return any(part in path for part in parts)
+def _changes_between(before: RunSnapshot, after: RunSnapshot) -> Iterator[ChangeText]:
+    """Yield the changes of all servers whose variables can be read at both moments."""
+    old = {server.name: server.variables for server in before.servers if server.variables is not None}
+    for server in after.servers:
+        if server.name in old and server.variables is not None:
+            for change in changes(old[server.name], server.variables):
+                yield change_text(server.name, change)
 
 
 def _short(file: str) -> str:
@@ -521,20 +552,6 @@ def _short(file: str) -> str:
 
 def _event_or_end(timeline: Timeline, event: Event | None) -> str:
     return "no more events" if event is None else timeline.words(event)
-
-
-def _was(difference: Difference) -> str:
-    return "  (new)" if difference.before is None else f"  (was {difference.before})"
-
-
-def _difference(name: str, difference: Difference) -> Text:
-    path, before, after = difference
-    line = Text(f"{INDENT}{name}.{path}: ", "dim")
-    if before is None:
-        return line.append(f"{after}", "yellow").append(" (new)")
-    if after is None:
-        return line.append(f"{before} is gone", "yellow")
-    return line.append(before).append(" → ").append(after, "yellow")
 
 
 def _arrival(flight: MessageInFlight, now: float) -> tuple[str, str]:

@@ -1,7 +1,7 @@
 """Run a test in a worker process, for `session.py`."""
 
 import selectors
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
 from types import TracebackType
 from typing import TypeVar
 
@@ -10,12 +10,21 @@ from msgspec.structs import replace
 
 from labs.cluster.choices import Choice
 from labs.debugger.session import CommandRefused
-from labs.debugger.worker_protocol import RecordedRun, RequestFailed, RunRequest, RunSnapshot, WorkerReply
+from labs.debugger.worker_protocol import (
+    FoundChanges,
+    RecordedRun,
+    RequestFailed,
+    RunRequest,
+    RunSnapshot,
+    Search,
+    SearchProgress,
+    WorkerReply,
+)
 from labs.simulation.job import SimJob
 from labs.simulation.worker_pool import WALL_CLOCK_TIMEOUT, ChildProcess
 from labs.support import awake_clock
 
-A = TypeVar("A", RecordedRun, RunSnapshot)
+A = TypeVar("A", RecordedRun, RunSnapshot, FoundChanges)
 
 
 class DebugWorkerClient:
@@ -54,14 +63,20 @@ class DebugWorkerClient:
         """
         return self._ask(RunRequest(self._job, list(overrides), time), RunSnapshot)
 
+    def search(self, overrides: Sequence[Choice], search: Search, progress: Callable[[int], object]) -> FoundChanges:
+        """Find the changes of a variable. `progress` gets the number of moments so far. Raises `CommandRefused`."""
+        return self._ask(RunRequest(self._job, list(overrides), search.times[0], search=search), FoundChanges, progress)
+
     def stop(self) -> None:
         """Stop the process."""
         self._child.stop()
 
-    def _ask(self, order: RunRequest, kind: type[A]) -> A:
-        self._child.send(order)
+    def _ask(self, order: RunRequest, kind: type[A], progress: Callable[[int], object] = lambda _: None) -> A:
         try:
-            answer = self._decoder.decode(self._read_line())
+            self._child.send(order)
+            replies = self._replies()
+            while isinstance(answer := next(replies), SearchProgress):
+                progress(answer.moments_seen)
         except BaseException:  # for example after Ctrl-C: the next order must not get a late answer to this one
             self._child.stop()
             raise
@@ -70,7 +85,12 @@ class DebugWorkerClient:
         assert isinstance(answer, kind), f"expected a {kind.__name__}, got {answer}"
         return answer
 
-    def _read_line(self) -> bytes:
+    def _replies(self) -> Iterator[WorkerReply]:
+        """Yield the worker's replies. Each has its own time limit, so a search may go on while it makes progress."""
+        while True:
+            yield from map(self._decoder.decode, self._read_lines())
+
+    def _read_lines(self) -> list[bytes]:
         with selectors.DefaultSelector() as selector:
             selector.register(self._child, selectors.EVENT_READ)
             for timeout in awake_clock.timeouts(WALL_CLOCK_TIMEOUT):
@@ -78,5 +98,5 @@ class DebugWorkerClient:
                 if lines is None:
                     raise CommandRefused(self._child.describe_exit())
                 if lines:
-                    return lines[0]
+                    return lines
         raise CommandRefused(f"the run was stopped because it took more than {WALL_CLOCK_TIMEOUT:g} s of real time")

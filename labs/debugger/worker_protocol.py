@@ -1,8 +1,8 @@
 """The messages between `lab debug` and the process that runs the test: lines of JSON.
 
-Each `RunRequest` has one answer: a `RecordedRun`, a `RunSnapshot` or a `RequestFailed`, with its name in the field
-`type`. A stopped run waits for the next order. If this order asks for a later moment of the same run, the stopped run
-continues. Otherwise, a new run begins.
+Each `RunRequest` has one answer: a `RecordedRun`, a `RunSnapshot`, `FoundChanges` or a `RequestFailed`, with its name
+in the field `type`. A search sends `SearchProgress` before its answer. A stopped run waits for the next order. If this
+order asks for a later moment of the same run, the stopped run continues. Otherwise, a new run begins.
 """
 
 from typing import NamedTuple
@@ -14,6 +14,26 @@ from labs.cluster.choices import Choice
 from labs.cluster.outcome import Outcome
 from labs.simulation.job import SimJob
 from labs.traces.events import Event
+from labs.traces.variables import Value
+
+
+class VariableName(NamedTuple):
+    """A variable that the user has named."""
+
+    server: str
+    """Empty for all servers."""
+    path: str
+    """The end of the variable's path, without quotes."""
+
+
+class Search(msgspec.Struct):
+    """An order to find the changes of a variable."""
+
+    name: VariableName
+    times: list[float]
+    """The times of consecutive moments. Each moment after the first is compared with the one before it."""
+    only_first: bool
+    """Whether to stop at the first moment with a change."""
 
 
 class RunRequest(msgspec.Struct):
@@ -27,6 +47,8 @@ class RunRequest(msgspec.Struct):
     """Stop and inspect the run after all events of this time. If this is None, record the run until its end."""
     outcome_only: bool = False
     """Whether to leave the events out of the recording."""
+    search: Search | None = None
+    """A search to do instead of the inspection. `stop` is the first of its times."""
 
 
 class RecordedRun(msgspec.Struct, tag=True):
@@ -42,12 +64,30 @@ class RequestFailed(msgspec.Struct, tag=True):
     why: str
 
 
-class Field(NamedTuple):
-    """A part of a server's state."""
+class ChangeText(NamedTuple):
+    """A change of a variable, as text. None means that the variable does not exist."""
 
     path: str
-    """For example `replica.view`."""
-    value: str
+    """For example `pb-1.replica.view`."""
+    old: str | None
+    new: str | None
+
+
+class SearchProgress(msgspec.Struct, tag=True):
+    """A search is still running."""
+
+    moments_seen: int
+
+
+class FoundChanges(msgspec.Struct, tag=True):
+    """The result of a search."""
+
+    moments: dict[int, list[ChangeText]] = {}
+    """The changes, by the index of their moment in `Search.times`."""
+    exists: bool = False
+    """Whether a server had such a variable at one of the moments."""
+    unreadable: str = ""
+    """If no variables could be read at all, the reason."""
 
 
 class TaskSnapshot(NamedTuple):
@@ -65,7 +105,9 @@ class ServerSnapshot(msgspec.Struct):
     role: str
     state: str
     """Either "running", "killed", or the faults of the process, such as "paused"."""
-    fields: list[Field] = []
+    variables: Value | None = None
+    unreadable: str = ""
+    """If there are no `variables`, the reason."""
     tasks: list[TaskSnapshot] = []
     calls: list[str] = []
     """The calls whose replies it is waiting for, in words."""
@@ -119,4 +161,4 @@ class RunSnapshot(msgspec.Struct, tag=True):
     """The operations of clients that are not answered yet, in words."""
 
 
-WorkerReply = RecordedRun | RunSnapshot | RequestFailed
+WorkerReply = RecordedRun | RunSnapshot | FoundChanges | SearchProgress | RequestFailed

@@ -13,6 +13,7 @@ from labs.debugger.worker_client import DebugWorkerClient
 from labs.debugger.worker_protocol import RunSnapshot
 from labs.simulation.job import SimJob
 from labs.simulation.worker_pool import SimWorker
+from labs.traces.variable_text import full_text
 
 HERE: Final = Path(__file__).parent
 ECHO: Final = HERE.parent / "simulation"
@@ -34,7 +35,7 @@ def backend() -> Iterator[DebugWorkerClient]:
 
 def state(snapshot: RunSnapshot, name: str) -> dict[str, str]:
     (server,) = (each for each in snapshot.servers if each.name == name)
-    return dict(server.fields)
+    return {name: full_text(part) for name, part in server.variables.parts.items()} if server.variables else {}
 
 
 @pytest.mark.slow
