@@ -17,6 +17,9 @@ _OPAQUE_PACKAGES: Final = ("labs.simulation.", "msgspec")
 _TRANSPARENT_MODULES: Final = ("collections", "types")
 """The only modules of the standard library whose objects have attributes of interest, such as `UserDict.data`."""
 
+id_of: Final = object.__hash__
+"""A number that no other living object has. `id` is slow during a run, because it calls the guard's audit hook."""
+
 _name_of: Final = vars(type)["__name__"].__get__
 _bases_of: Final = vars(type)["__mro__"].__get__
 _namespace_of: Final = vars(type)["__dict__"].__get__
@@ -35,7 +38,7 @@ class Layout:
         self.is_standard = module.partition(".")[0] in sys.stdlib_module_names
         """Whether the class belongs to Python's standard library."""
         self._namespaces: list[Mapping[str, Any]] = [_namespace_of(base) for base in _bases_of(cls)]
-        self._base_ids = {id(base) for base in _bases_of(cls)}
+        self._base_ids = {id_of(base) for base in _bases_of(cls)}
         self._slots = self._find_slots()
         is_library = self.is_standard or module.startswith(_OPAQUE_PACKAGES)
         self.is_opaque = (is_library and module not in _TRANSPARENT_MODULES) or self.inherits(type, ModuleType)
@@ -44,7 +47,7 @@ class Layout:
 
     def inherits(self, *bases: type) -> bool:
         """Whether the class is one of `bases`, or a subclass of one."""
-        return not self._base_ids.isdisjoint(map(id, bases))
+        return not self._base_ids.isdisjoint(map(id_of, bases))
 
     def names_in(self, class_variable: str) -> list[str]:
         """Return the names that a class variable such as `_fields` lists."""
@@ -91,11 +94,11 @@ _layouts: Final[dict[int, Layout]] = {}
 
 def layout_of(instance: Any) -> Layout:
     """Return the layout of an object's class."""
-    layout = _layouts.get(id(type(instance)))
+    layout = _layouts.get(id_of(type(instance)))
     if layout is None:
         if len(_layouts) >= MAX_CACHED_LAYOUTS:
             _layouts.clear()
-        layout = _layouts[id(type(instance))] = Layout(type(instance))
+        layout = _layouts[id_of(type(instance))] = Layout(type(instance))
     return layout
 
 

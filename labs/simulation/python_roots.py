@@ -14,7 +14,7 @@ from typing import Any, Final, NamedTuple
 
 from common.clerk import serve_clerk
 from labs.simulation.network import SimHost
-from labs.simulation.python_objects import attributes_of, layout_of
+from labs.simulation.python_objects import attributes_of, id_of, layout_of
 
 MAX_COMPONENT_DEPTH: Final = 6
 """Components are looked for this many attributes away from the handlers."""
@@ -41,17 +41,17 @@ def find_roots(handlers: Iterable[Any], main_classes: Collection[str] = ()) -> R
     """
     owners, captured = _used_by(handlers)
     graph = _Graph([*owners, *captured.values()], owners)
-    names = {id(value): name for name, value in captured.items() if name != "self"}
-    candidates = [value for value in [*reversed(owners), *captured.values()] if id(value) in graph.components]
+    names = {id_of(value): name for name, value in captured.items() if name != "self"}
+    candidates = [value for value in [*reversed(owners), *captured.values()] if id_of(value) in graph.components]
     candidates.sort(key=lambda value: layout_of(value).name not in main_classes)
     tops = graph.tops(candidates)
-    data = {name: value for name, value in captured.items() if id(value) not in graph.components}
+    data = {name: value for name, value in captured.items() if id_of(value) not in graph.components}
     if len(tops) == 1:
         variables = _merged(attributes_of(tops[0]), data)
         return Roots(layout_of(tops[0]).name, variables, graph.paths({"": tops[0]}))
     named: dict[str, Any] = {}
     for top in reversed(tops):
-        named = _merged(named, {names.get(id(top), layout_of(top).name): top})
+        named = _merged(named, {names.get(id_of(top), layout_of(top).name): top})
     return Roots("", _merged(named, data), graph.paths(named))
 
 
@@ -63,9 +63,9 @@ def _used_by(handlers: Iterable[Any]) -> tuple[list[Any], dict[str, Any]]:
     pending = deque(handlers)
     while pending:
         handler = pending.popleft()
-        if id(handler) in seen:
+        if id_of(handler) in seen:
             continue
-        seen.add(id(handler))
+        seen.add(id_of(handler))
         if type(handler) is MethodType:
             owners.append(handler.__self__)
         elif type(handler) is partial:
@@ -74,9 +74,9 @@ def _used_by(handlers: Iterable[Any]) -> tuple[list[Any], dict[str, Any]]:
             owners.append(handler)
         else:
             for name, cell in zip(handler.__code__.co_freevars, handler.__closure__ or (), strict=True):
-                if id(cell) in seen or (handler.__code__.co_filename, name) == _CLERK_LOCK:
+                if id_of(cell) in seen or (handler.__code__.co_filename, name) == _CLERK_LOCK:
                     continue
-                seen.add(id(cell))
+                seen.add(id_of(cell))
                 try:
                     value = cell.cell_contents
                 except ValueError:  # this variable has no value yet
@@ -85,7 +85,7 @@ def _used_by(handlers: Iterable[Any]) -> tuple[list[Any], dict[str, Any]]:
                     pending.append(value)
                 else:
                     captured[_unused(name, captured)] = value
-    return list({id(owner): owner for owner in owners}.values()), captured
+    return list({id_of(owner): owner for owner in owners}.values()), captured
 
 
 def _merged(variables: dict[str, Any], others: dict[str, Any]) -> dict[str, Any]:
@@ -108,19 +108,19 @@ class _Graph:
     def __init__(self, starts: list[Any], owners: list[Any]) -> None:
         self._attributes: dict[int, dict[str, Any]] = {}
         holders: dict[int, list[int]] = {}
-        found = [id(owner) for owner in owners]
+        found = [id_of(owner) for owner in owners]
         pending = deque((start, 0) for start in starts if not layout_of(start).is_opaque)
         while pending:
             value, depth = pending.popleft()
-            if id(value) in self._attributes:
+            if id_of(value) in self._attributes:
                 continue
-            objects = self._attributes[id(value)] = {}
+            objects = self._attributes[id_of(value)] = {}
             for name, part in attributes_of(value).items():
                 if type(part) is SimHost:
-                    found.append(id(value))
+                    found.append(id_of(value))
                 elif depth < MAX_COMPONENT_DEPTH and not layout_of(part).is_opaque:
                     objects[name] = part
-                    holders.setdefault(id(part), []).append(id(value))
+                    holders.setdefault(id_of(part), []).append(id_of(value))
                     pending.append((part, depth + 1))
         self.components: set[int] = set()
         while found:
@@ -133,20 +133,20 @@ class _Graph:
         """Leave out the components that are parts of other ones. Of those that refer to each other, keep the first."""
         tops: list[tuple[Any, dict[int, str]]] = []
         for candidate in candidates:
-            if not any(id(candidate) in parts for _, parts in tops):
+            if not any(id_of(candidate) in parts for _, parts in tops):
                 own_parts = self.paths({"": candidate})
-                tops = [(top, parts) for top, parts in tops if id(top) not in own_parts]
+                tops = [(top, parts) for top, parts in tops if id_of(top) not in own_parts]
                 tops.append((candidate, own_parts))
         return [top for top, _ in tops]
 
     def paths(self, tops: dict[str, Any]) -> dict[int, str]:
         """Return the shortest path of each component that can be reached from `tops`, by its id."""
-        paths = {id(top): path for path, top in tops.items()}
+        paths = {id_of(top): path for path, top in tops.items()}
         pending = deque(paths)
         while pending:
             holder = pending.popleft()
             for name, part in self._attributes[holder].items():
-                if id(part) in self.components and id(part) not in paths:
-                    paths[id(part)] = f"{paths[holder]}.{name}" if paths[holder] else name
-                    pending.append(id(part))
+                if id_of(part) in self.components and id_of(part) not in paths:
+                    paths[id_of(part)] = f"{paths[holder]}.{name}" if paths[holder] else name
+                    pending.append(id_of(part))
         return paths

@@ -41,7 +41,8 @@ def scalar_formatter(layout: Layout) -> Callable[[Any], str] | None:
     return None
 
 
-def _integer(number: int) -> str:
+def integer(number: int) -> str:
+    """Format an integer. Abbreviate it if it is huge."""
     if int.bit_length(number) <= MAX_DECIMAL_BITS:
         return int.__repr__(number)
     digits = int.__format__(number, "#x")
@@ -133,7 +134,7 @@ def _function(function: Any) -> str:
 
 _FORMATTERS: Final[tuple[tuple[type, Callable[[Any], str]], ...]] = (
     (Enum, _enum),
-    (int, _integer),
+    (int, integer),
     (float, float.__repr__),
     (str, quoted),
     (bytes, _bytes),

@@ -7,6 +7,7 @@ run. A subclass of a built-in collection is read through the methods of the buil
 import asyncio
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Mapping
+from functools import lru_cache
 from itertools import islice
 from random import Random
 from types import FunctionType, MethodType, ModuleType
@@ -15,9 +16,9 @@ from typing import Any, Final
 from labs.cluster.disks import MemoryDisk
 from labs.simulation.event_loop import SimLoop
 from labs.simulation.network import SimHost
-from labs.simulation.python_objects import MAX_CACHED_LAYOUTS, Layout, attributes_of, layout_of
+from labs.simulation.python_objects import MAX_CACHED_LAYOUTS, Layout, attributes_of, id_of, layout_of
 from labs.simulation.python_roots import Roots, find_roots
-from labs.simulation.python_scalars import scalar_formatter
+from labs.simulation.python_scalars import integer, quoted, scalar_formatter
 from labs.support.text import printable_line
 from labs.traces.variable_text import full_text
 from labs.traces.variables import MAX_ENTRIES, MAX_STRING_LENGTH, MAX_VALUES, Value, abbreviated
@@ -62,7 +63,7 @@ class _Reader:
         for name, value in attributes.items():
             self._values_left = max(self._values_left, MIN_VALUES_PER_VARIABLE)
             own_path = f"{path}.{name}" if path else name
-            if self._paths.get(id(value)) == own_path:
+            if self._paths.get(id_of(value)) == own_path:
                 part = Value(layout_of(value).name, "record", self.fields(attributes_of(value), own_path))
             else:
                 part = self.value(value)
@@ -72,19 +73,24 @@ class _Reader:
 
     def value(self, value: Any) -> Value:
         """Read any value."""
-        plan = _plans.get(id(type(value))) or _new_plan(value)
+        cls = type(value)
+        if cls is int:
+            return _read_integer(value)
+        if cls is str and len(value) <= MAX_STRING_LENGTH:
+            return _read_string(value)
+        plan = _plans.get(id_of(cls)) or _new_plan(value)
         if plan.formatter is not None:
             return Value(plan.formatter(value))
         if plan.read is None:
             return plan.constant
-        identity = id(value)
-        if identity in self._paths:
-            return Value(printable_line(f"(see {self._paths[identity]})") if self._paths[identity] else "(the server)")
-        if identity in self._enclosing:
+        own_id = id_of(value)
+        if own_id in self._paths:
+            return Value(printable_line(f"(see {self._paths[own_id]})") if self._paths[own_id] else "(the server)")
+        if own_id in self._enclosing:
             return Value(f"(the enclosing {plan.name})")
-        self._enclosing.add(identity)
+        self._enclosing.add(own_id)
         result = plan.read(self, value, plan)
-        self._enclosing.remove(identity)
+        self._enclosing.remove(own_id)
         return result
 
     def _take(self, size: int) -> int:
@@ -127,6 +133,8 @@ class _Reader:
 
     def read_map(self, value: Any, plan: "_Plan") -> Value:
         size = dict.__len__(value)
+        if not size:
+            return Value(plan.name, "map")
         newest_first = list(islice(reversed(dict.items(value)), self._take(size)))
         parts: dict[str, Value] = {}
         for key, item in reversed(newest_first):
@@ -161,7 +169,9 @@ class _Reader:
 
     def _key(self, key: Any) -> Value:
         """Read a key of a map or a member of a set, as a scalar. Its text must not depend on what was read before."""
-        plan = _plans.get(id(type(key))) or _new_plan(key)
+        if type(key) is int or type(key) is str:
+            return self.value(key)
+        plan = _plans.get(id_of(type(key))) or _new_plan(key)
         if plan.is_future:
             return Value(_future_key(key))
         if plan.formatter is not None:
@@ -174,6 +184,16 @@ class _Reader:
         if len(text) > MAX_STRING_LENGTH:
             text = abbreviated(text, len(text), "characters", text.encode())
         return Value(text)
+
+
+@lru_cache(MAX_VALUES)
+def _read_integer(number: int) -> Value:
+    return Value(integer(number))
+
+
+@lru_cache(MAX_VALUES)
+def _read_string(string: str) -> Value:
+    return Value(quoted(string))
 
 
 def _is_table_of_handlers(value: Any) -> bool:
@@ -248,5 +268,5 @@ _plans: Final[dict[int, _Plan]] = {}
 def _new_plan(value: Any) -> _Plan:
     if len(_plans) >= MAX_CACHED_LAYOUTS:
         _plans.clear()
-    plan = _plans[id(type(value))] = _Plan(layout_of(value))
+    plan = _plans[id_of(type(value))] = _Plan(layout_of(value))
     return plan

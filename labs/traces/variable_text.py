@@ -11,6 +11,8 @@ CONTEXT: Final = 12
 """This many characters are shown before the first difference of two long texts."""
 MAX_LEADING_ENTRIES: Final = 3
 """Of a collection that does not fit, at most this many entries are shown before the gap."""
+MAX_TUPLE_FIELDS: Final = 5
+"""A tuple up to this size is cut like a record, and not like a collection."""
 MIN_PART_WIDTH: Final = 12
 """A part is left out rather than cut to fewer characters than this."""
 
@@ -33,7 +35,8 @@ def one_line(value: Value, width: int) -> str:
         return text
     if value.kind == "scalar":
         return _short_scalar(value.text, width)
-    return _cut_end(_short_record(value, width) if value.kind == "record" else _short_collection(value, width), width)
+    has_fields = value.kind == "record" or (value.text == "tuple" and value.size <= MAX_TUPLE_FIELDS)
+    return _cut_end(_short_record(value, width) if has_fields else _short_collection(value, width), width)
 
 
 def whole_line(value: Value, width: int) -> str | None:
