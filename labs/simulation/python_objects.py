@@ -4,6 +4,7 @@ Almost every ordinary way to look at an object can run a method of its class or 
 `len`, a loop, even a class as the key of a dict. So this module uses only the descriptors of built-in types.
 """
 
+import gc
 import sys
 from collections.abc import Mapping
 from types import GetSetDescriptorType, MemberDescriptorType, ModuleType
@@ -12,6 +13,8 @@ from typing import Any, Final
 import msgspec
 
 MAX_CACHED_LAYOUTS: Final = 1000
+PY_TPFLAGS_MANAGED_DICT: Final = 1 << 4
+"""The flag of a class whose instances get their `__dict__` only when somebody asks for it."""
 
 _OPAQUE_PACKAGES: Final = ("labs.simulation.", "msgspec")
 _TRANSPARENT_MODULES: Final = ("collections", "types")
@@ -23,6 +26,7 @@ id_of: Final = object.__hash__
 _name_of: Final = vars(type)["__name__"].__get__
 _bases_of: Final = vars(type)["__mro__"].__get__
 _namespace_of: Final = vars(type)["__dict__"].__get__
+_flags_of: Final = vars(type)["__flags__"].__get__
 _module_of: Final = vars(type)["__module__"].__get__
 _struct_fields_of: Final = vars(type(msgspec.Struct))["__struct_fields__"].__get__
 
@@ -43,7 +47,7 @@ class Layout:
         is_library = self.is_standard or module.startswith(_OPAQUE_PACKAGES)
         self.is_opaque = (is_library and module not in _TRANSPARENT_MODULES) or self.inherits(type, ModuleType)
         """Whether the attributes of an instance are internals of Python or of the simulation."""
-        self._dict = self._find_dict()
+        self.get_dict = self._find_dict()
 
     def inherits(self, *bases: type) -> bool:
         """Whether the class is one of `bases`, or a subclass of one."""
@@ -64,8 +68,8 @@ class Layout:
                 attributes[name] = get(instance)
             except AttributeError:  # this slot has no value yet
                 continue
-        if self._dict is not None:
-            attributes |= {name: value for name, value in dict.items(self._dict(instance)) if type(name) is str}
+        if self.get_dict is not None:
+            attributes |= {name: value for name, value in dict.items(self.get_dict(instance)) if type(name) is str}
         return attributes
 
     def _find_slots(self) -> list[tuple[str, Any]]:
@@ -105,6 +109,19 @@ def layout_of(instance: Any) -> Layout:
 def attributes_of(instance: Any) -> dict[str, Any]:
     """Return the attributes of an object."""
     return layout_of(instance).attributes(instance)
+
+
+def referents_of(instance: Any) -> list[Any]:
+    """Like `gc.get_referents`, but with the same result before and after a look at the object's attributes.
+
+    That look can make Python create a `__dict__`. So the attributes' values are returned in the place of such a dict.
+    """
+    referents = gc.get_referents(instance)
+    if not _flags_of(type(instance)) & PY_TPFLAGS_MANAGED_DICT or not any(type(each) is dict for each in referents):
+        return referents
+    get_dict = layout_of(instance).get_dict
+    attributes = get_dict(instance) if get_dict else {}
+    return [each for each in referents if each is not attributes] + list(dict.values(attributes))
 
 
 def class_name(cls: type) -> str:

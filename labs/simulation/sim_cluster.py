@@ -1,7 +1,6 @@
 """The cluster of a graded test in the simulation."""
 
 import asyncio
-import gc
 import importlib
 import inspect
 import sys
@@ -31,6 +30,7 @@ from labs.simulation import determinism_guard, lock_holders, memory_report
 from labs.simulation.digest import Digest
 from labs.simulation.event_loop import SimHandle, SimLoop, all_tasks, wake
 from labs.simulation.network import LogMark, Network, SimCall, SimHost, SimProcess
+from labs.simulation.python_objects import referents_of
 from labs.simulation.python_variables import read_variables
 from labs.traces.events import Kind, Subject
 from labs.traces.message_shapes import shapes_of_solution
@@ -403,7 +403,7 @@ def deep_size(roots: list[Any]) -> int:
         elif isinstance(thing, msgspec.Struct):  # the garbage collector, used below, does not track most structs
             pending.extend(getattr(thing, field) for field in thing.__struct_fields__)
         else:
-            pending.extend(gc.get_referents(thing))
-            if isinstance(thing, dict):  # `get_referents` leaves out keys that are strings
+            pending.extend(referents_of(thing))
+            if isinstance(thing, dict):  # the garbage collector leaves out keys that are strings
                 pending.extend(thing)
     return size

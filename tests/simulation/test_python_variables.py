@@ -13,10 +13,13 @@ from typing import NamedTuple
 import msgspec
 import pytest
 
+from common.protocol import Put
 from labs.simulation.event_loop import SimLoop
 from labs.simulation.python_variables import read_variables
+from labs.simulation.sim_cluster import deep_size
 from labs.traces.variable_text import full_text, one_line
 from labs.traces.variables import MAX_ENTRIES, MAX_VALUES, Unreadable, Value, changes
+from tests.simulating import run
 from tests.simulation.plays import passes
 
 
@@ -233,6 +236,54 @@ def test_reading_uses_up_nothing():
     server = Thing(table=defaultdict(list), ids=itertools.count(), letters=iter("ab"), futures=[loop.create_future()])
     assert read_variables([server.handle]) == read_variables([server.handle])
     assert (server.table, next(server.ids), next(server.letters), next(loop.numbers)) == ({}, 0, "a", 0)
+
+
+def test_reading_does_not_change_the_measured_memory():
+    class Entry:
+        def __init__(self, value):
+            self.value = value
+
+    server = Thing(log=[Entry("x" * 1000), Entry({"key": "y" * 1000}), asyncio.Lock()])
+    before = deep_size([server])
+    read_variables([server.handle])
+    assert deep_size([server]) == before > 2000
+
+
+@pytest.mark.parametrize("package", ["lab1_pbservice", "lab2_kvpaxos"])
+def test_looking_all_the_time_does_not_change_a_run(package):
+    states = []
+
+    def scenario(looks):
+        async def put_twice(cluster):
+            def look():
+                states.extend(cluster.variables(name) for name in names)
+
+            names = await start_service(cluster)
+            loop = cluster.network.loop
+            for value in "ab":
+                put = cluster.spawn(cluster.call("ck", Put("k", value), timeout=10))
+                while not put.done():
+                    if looks:
+                        loop.interrupt(look)
+                    await cluster.sleep(0.0005)
+
+        return put_twice
+
+    async def start_service(cluster):
+        if package == "lab1_pbservice":
+            await cluster.start("viewserver", "vs")
+            for role, name in (("pbserver", "pb"), ("clerk", "ck")):
+                await cluster.start(role, name, viewserver="vs")
+        else:
+            for role, name in (("kvpaxos", "a"), ("kvpaxos", "b"), ("clerk", "ck")):
+                await cluster.start(role, name, servers=["a", "b"])
+        return list(cluster.names)
+
+    plain, watched = (run(scenario(looks), package) for looks in (False, True))
+    assert (watched.status, watched.sim.digest, watched.sim.steps) == ("passed", plain.sim.digest, plain.sim.steps)
+    assert any('{"k": "a"}' in full_text(state) for state in states)
+    assert {"client", "_numbers"} <= set(states[-1].parts)
+    assert "one_at_a_time" not in states[-1].parts
 
 
 def test_a_future_in_a_set_keeps_its_name_when_it_is_done():
