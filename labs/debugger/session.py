@@ -109,13 +109,16 @@ class DebugSession:
         return server_in(self.snapshot, name)
 
     def has_variable(self, name: VariableName) -> bool:
-        """Whether a server has a variable with this name, now or at the end of the run. Raises `CommandRefused`."""
+        """Whether a server has a variable with this name, now or at the end of the run."""
         sim, end = self.timeline.outcome.sim, len(self.timeline)
         if sim.runaway or sim.busy:  # the last moment has an endless loop, and so no state
             end = max(0, end - 1)
         matcher = NameMatcher(name)
         servers = (server for place in (min(self.place, end), end) for server in self.snapshot_at(place).servers)
-        return any(matcher.is_in(server.variables) for server in servers if server.variables is not None)
+        try:
+            return any(matcher.is_in(server.variables) for server in servers if server.variables is not None)
+        except CommandRefused:  # a run that cannot be repeated still has events to search
+            return False
 
     @property
     def failure(self) -> int:

@@ -3,7 +3,7 @@
 import asyncio
 import os
 
-from echo_lab.roles import Count, Echo, Relay
+from echo_lab.roles import Count, Echo, Keep, Relay
 
 from labs.cluster import Cluster
 
@@ -46,3 +46,26 @@ async def test_ends_the_process(cluster: Cluster) -> None:
     """The process ends without an exception."""
     await cluster.start("echo", "a")
     os._exit(7)
+
+
+async def test_restart_between_letters(cluster: Cluster) -> None:
+    """The server a gets a letter, loses it in a restart, and gets another one. The server b gets one in between."""
+    await cluster.start("echo", "a")
+    await cluster.start("echo", "b")
+    await cluster.call("a", Echo("first"))
+    await cluster.call("b", Echo("its texts"))
+    await cluster.kill("a")
+    await cluster.sleep(0.1)
+    await cluster.restart("a")
+    await cluster.call("a", Echo("again"))
+    for size in range(30):
+        await cluster.call("b", Keep(size))
+        await cluster.sleep(0.1)
+
+
+async def test_ends_in_an_endless_loop(cluster: Cluster) -> None:
+    """The last moment of this run never ends."""
+    await cluster.start("echo", "a")
+    await cluster.call("a", Echo("first"))
+    while True:
+        await asyncio.sleep(0)

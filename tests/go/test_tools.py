@@ -14,6 +14,7 @@ from pathlib import Path
 import psutil
 import pytest
 
+from common import platforms
 from tests import commands
 from tests.commands import LAB, LIMIT, ROOT, lab, refused
 
@@ -54,6 +55,17 @@ def test_a_clerk_of_2015_may_give_up_if_it_cannot_reach_the_view_server(tmp_path
     lab("test", test, "--world", "both", "--seed", 1, "--submission", mine, "--out", tmp_path / "run", status=0)
 
 
+@pytest.mark.skipif(not platforms.LINUX, reason="only Linux can read the variables")
+def test_the_debugger_finds_the_change_of_a_variable():
+    typed = 'goto end\nlast pb-2.Primary\nlast values["a"]\nstate pb-1 values\n'
+    test = "pbservice::test_old_primary_serves_no_gets"
+    done = lab("debug", test, "--submission", SOLUTION, typed=typed, status=0)
+    *_, primary, value, state = done.stdout.split(" s> ")
+    assert 'pb-2.view.Primary: "pb-1" → "pb-2"' in primary
+    assert 'pb-1.store.values["a"]: "1" (new)' in value
+    assert 'store.values = {"a": "1"}' in state
+
+
 def test_a_race_is_found_shrunk_replayed_and_debugged(tmp_path):
     def run(*words, status, typed=""):
         return flat(lab(*words, "--submission", RESTLESS, folder=tmp_path, status=status, typed=typed).stdout)
@@ -71,11 +83,11 @@ def test_a_race_is_found_shrunk_replayed_and_debugged(tmp_path):
     assert re.search(rf"after 1 late lock;.* vs: {LATE}", shrunk)
     assert "This is exactly the run that was saved." in run("replay", "small.json", status=1)
 
-    typed = "next late\nwhere vs\nstate vs\nstate vs counter\ntimers\nstep 3\nback 2\ndiverge\n"
+    typed = "next late\nwhere vs\nstate vs\nstate vs counter\nstate vs nothing\ntimers\nstep 3\nback 2\ndiverge\n"
     session = run("debug", "--schedule", "small.json", status=1, typed=typed)
     assert re.search(r"goroutine Ping comes late to a Lock .*server.go:\d+ in Ping: vs.trick\(args.Me\)", session)
-    assert session.count("cannot show the variables of a server in Go") == 3
-    assert session.count("! ") == 1
+    assert session.count("counter = ") == (2 if platforms.LINUX else 0)
+    assert session.count("! ") == (1 if platforms.LINUX else 2)
     assert "vs: comes on time to the Lock at" in session
 
     mine = shutil.copytree(RESTLESS, tmp_path / "mine")
