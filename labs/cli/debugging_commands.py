@@ -104,7 +104,7 @@ def replay(course: Course, **options: Any) -> int:
 
 
 @lab.command()
-@click.argument("place", metavar="FILE or FOLDER")
+@click.argument("place", metavar="[FILE or FOLDER]", required=False)
 @click.option("--server", "servers", multiple=True, metavar="NAME", help="Only events of this server or client.")
 @click.option("--method", "methods", multiple=True, metavar="NAME", help="Only messages and operations with this name.")
 @click.option(
@@ -129,7 +129,7 @@ def replay(course: Course, **options: Any) -> int:
 @click.option("--perfetto", type=NEW_FILE, metavar="OUT", help="Write a trace for Perfetto instead.")
 def trace(
     course: Course,
-    place: str,
+    place: str | None,
     follow: bool,
     causes: int | None,
     effects: int | None,
@@ -144,6 +144,7 @@ def trace(
     and num. In a message of your own without such a field, they search all fields.
 
     \b
+    lab trace                                                 the failure that `lab test` has just shown
     lab trace runs/latest                                     the only trace, or a list of them
     lab trace runs/latest/kvpaxos/test_basic --brief          show one of them, shortened
     lab trace small/1 --server pb-1 --key k --after 2.5       events of pb-1 that are about k

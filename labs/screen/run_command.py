@@ -21,6 +21,7 @@ from labs.screen.display import Display, Terminal
 from labs.screen.last_screen import LastScreen, story_width
 from labs.simulation.determinism_guard import is_debugger_attached
 from labs.support.paths import packages_folder
+from labs.traces import story_traces
 
 FALLBACK_WIDTH: Final = 100
 """If the output does not go to a terminal, it is this many characters wide."""
@@ -34,7 +35,7 @@ def run(options: TestOptions, simplify: Simplifier | None = None) -> int:
     if is_debugger_attached():
         # The search for a simpler failure makes many runs, and the editor's debugger would stop in each of them.
         simplify = None
-    with _terminal() as console:
+    with terminal() as console:
         with closing(Display(console, options)) as display:
             finished = run_suites.run(options, items, display.show)
             results = [(finished.item_of(attempts[0]), attempts) for attempts in by_test(finished.shown)]
@@ -43,6 +44,7 @@ def run(options: TestOptions, simplify: Simplifier | None = None) -> int:
             finished = explain(finished, record, simplify, story_width(console), display.show)
             display.show_held_output(besides=None if finished.explanation.prints is None else failed[0])
         LastScreen(console, finished, record).show()
+        _note_shown(finished)
         if options.coverage:
             console.out(_coverage(finished), highlight=False)
     disk_check.prune_after(options, finished.folder)
@@ -52,8 +54,17 @@ def run(options: TestOptions, simplify: Simplifier | None = None) -> int:
     return finished.exit_status()
 
 
+def _note_shown(run: FinishedRun) -> None:
+    """Save which failure the last screen has shown, for plain `lab trace`, if the user has seen that screen."""
+    is_hidden_by_watch = run.options.watched and run.options.out
+    if not is_hidden_by_watch and not run.options.is_grading:
+        failure = run.failed[0].failure if run.failed else None
+        story_traces.note_shown(failure.folder if failure else "")
+
+
 @contextmanager
-def _terminal() -> Iterator[Console]:
+def terminal() -> Iterator[Console]:
+    """Yield the console for standard output."""
     # Pytest captures standard output while a test runs. A copy of the file descriptor still reaches the user.
     with os.fdopen(os.dup(sys.stdout.fileno()), "w", encoding="utf-8") as file:
         yield Terminal(file=file, width=None if file.isatty() else FALLBACK_WIDTH)

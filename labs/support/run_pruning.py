@@ -109,6 +109,12 @@ def prune(folder: Path, finished: Path | None = None) -> None:
             _measure(run)
 
 
+def failure_folders(run: Path) -> list[Path]:
+    """Return the folders of a run's failures, as its results name them. Raises `OSError` and `msgspec.MsgspecError`."""
+    attempts = jsonlines.read(run / ATTEMPTS_FILE, _Attempt)
+    return [Path(attempt.failure.folder) for attempt in attempts if attempt.failure]
+
+
 def _passed_tests(run: Path, open_failures: list[Path]) -> list[Path]:
     """Return the folders of a run's passed tests. Return none if its results do not say, as after plain pytest."""
     try:

@@ -19,6 +19,7 @@ Real processes and the simulation write the same file format, so every tool that
 * `state_table`: The base class of a lab's table. `state_table_builder` fills it from events.
 * `event_text`: Describes an event in a few words.
 * `variables`: The variables of a server at one moment, and their changes. `variable_text` formats them.
+* `story_traces`: Finds the trace that a failure's story describes, and that of the latest failure.
 * `trace_command`: `lab trace` prints a trace, or exports it.
 * `perfetto`: Exports a trace for ui.perfetto.dev.
 * `shiviz`: Exports a trace for ShiViz.

@@ -24,6 +24,8 @@ FILE: Final = "trace.jsonl"
 """The name of the trace in the folder of a test."""
 RERUN_FOLDER: Final = "recorded"
 """A failed test runs again to record all messages. The files of the second run are in this subfolder."""
+SIMPLER_FOLDER: Final = "simplest"
+"""A simulated failure runs again with fewer faults. The files of that run are in this subfolder, below its seed."""
 TIME_DIGITS: Final = 6
 """Times are saved with this many digits after the point, so in whole microseconds."""
 TIME_RESOLUTION: Final = 10.0**-TIME_DIGITS

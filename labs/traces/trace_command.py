@@ -19,7 +19,7 @@ from labs.support.exit_status import EXIT_PASSED, BadUsage, redirect_to_devnull
 from labs.support.paths import display_path, runs_folder
 from labs.support.run_folders import locate
 from labs.support.text import printable_line
-from labs.traces import deferred, perfetto, shiviz
+from labs.traces import deferred, perfetto, shiviz, story_traces
 from labs.traces.causality import causal_future, causal_past
 from labs.traces.event_text import REPLY_KINDS, memory_sizes, summary
 from labs.traces.events import FILE, HARNESS, Event, Header, Kind, UnreadableTrace, read, read_lines
@@ -38,7 +38,8 @@ NUMBER_WIDTH: Final = 5
 class TraceOptions:
     """The arguments of `lab trace`."""
 
-    place: str
+    place: str | None
+    """None stands for the failure that `lab test` has shown last."""
     conditions: TraceFilter = field(default_factory=TraceFilter)
     follow: bool = False
     causes: int | None = None
@@ -71,7 +72,7 @@ def _run(options: TraceOptions) -> int:
         if kind not in known:
             raise BadUsage(f"there is no kind of event {kind!r}. Choose one of {', '.join(sorted(known))}.")
     console = Console(highlight=False, markup=False, soft_wrap=True)
-    files = _files(options.place)
+    files = [story_traces.shown_trace()] if options.place is None else _files(options.place)
     if len(files) > 1 and not options.follow:
         _list(console, files)
         return EXIT_PASSED
@@ -109,7 +110,7 @@ def _files(place: str) -> list[Path]:
     files = sorted([*files, *(folder / FILE for folder in deferred.folders_in(path))])
     if not files:
         raise BadUsage(f"there is no {FILE} in {display_path(path)}")
-    return files
+    return story_traces.one_for_each_failure(files)
 
 
 def _read(file: Path) -> tuple[Header, list[Event]]:

@@ -98,3 +98,17 @@ def test_the_story_of_stage_3_shows_a_restart_as_a_line_of_its_own(project):
     write_solution(course_of(), "lab1", 2, project / "mine")
     output = lab_of(project, "test", "viewservice::test_restarted_backup_is_announced", "--world=sim").stdout
     assert re.findall(r'Ping\((?:me=)?"pb-2", (?:viewnum=)?(\d)\)', output) == ["0", "2", "0", "2"]
+
+
+@pytest.mark.parametrize("words", [["--world=sim"], ["--world=sim", "--out=elsewhere"], ["--world=process"]])
+def test_lab_trace_prints_the_run_of_the_last_screen(project, words):
+    planted("lab1_pbservice", "the restart of the backup is ignored", project / "wrong")
+    test = "viewservice::test_restarted_backup_is_announced"
+    assert "has shown no failure" in lab_of(project, "trace").stderr
+    assert lab_of(project, "test", test, "--submission=wrong", "--seed=1", *words).returncode == 1
+    printed = lab_of(project, "trace").stdout
+    assert "verdict" in printed.splitlines()[-1]
+    assert printed == lab_of(project, "trace", "elsewhere" if "--out=elsewhere" in words else "latest").stdout
+    passing = "viewservice::test_first_primary", "--submission=wrong", "--world=sim", "--seed=1"
+    assert lab_of(project, "test", *passing).returncode == 0
+    assert "has shown no failure" in lab_of(project, "trace").stderr

@@ -15,7 +15,7 @@ from syrupy.assertion import SnapshotAssertion
 
 from labs import cli
 from labs.support.exit_status import BadUsage
-from labs.traces import perfetto, shiviz
+from labs.traces import perfetto, shiviz, story_traces
 from labs.traces.causality import lane, vector_clocks
 from labs.traces.events import FILE, HARNESS, Event, Header, RunVerdict, write
 from labs.traces.recorder import Recorder
@@ -286,3 +286,58 @@ def test_perfetto_of_overlapping_and_broken_calls() -> None:
     events += [Event(9.8, "return", "a", "b", 78, "M"), doubled[1]]
     items = check_perfetto(perfetto.document(HEADER, events))
     assert sum(item.get("cat") in ("call", "answer") for item in items) == 2 * 19 + 3
+
+
+# --- the trace of a story --------------------------------------------------------------------------------------------
+
+
+def save(folder: Path, text: str) -> None:
+    folder.mkdir(parents=True, exist_ok=True)
+    write(folder / FILE, HEADER, [*EVENTS[:-1], Event(1.8, "verdict", text=text, body=RunVerdict("failed"))])
+
+
+@pytest.fixture
+def runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    monkeypatch.setattr(story_traces, "runs_folder", lambda: tmp_path / "runs")
+    return tmp_path / "runs"
+
+
+@pytest.mark.parametrize("words", [[], ["--follow"], ["--kind", "verdict"]])
+def test_without_an_argument_the_shown_failure_is_printed(runs: Path, tmp_path: Path, words: list[str]) -> None:
+    save(tmp_path / "shown", "the shown one")
+    save(tmp_path / "shown/recorded", "a newer one")
+    story_traces.note_shown(str(tmp_path / "shown"))
+    assert lab(*words).endswith("the shown one\n")
+
+
+def test_without_a_shown_failure_the_message_says_what_to_do(runs: Path, tmp_path: Path) -> None:
+    story_traces.note_shown(str(tmp_path / "gone"))
+    with pytest.raises(BadUsage, match=r"has no trace in .*gone\. Run its test again"):
+        lab()
+    story_traces.note_shown("")
+    with pytest.raises(BadUsage, match="has shown no failure"):
+        lab()
+
+
+@pytest.mark.parametrize(
+    ("rerun", "in_results", "expected"),
+    [
+        ("simplest/7", "simplest/7", "second"),
+        ("recorded", "recorded", "second"),
+        ("recorded", "", "first"),
+        ("simplest/7", None, "second"),
+    ],
+)
+def test_a_failure_with_two_traces_appears_once(
+    tmp_path: Path, rerun: str, in_results: str | None, expected: str
+) -> None:
+    """The results name the run's earlier place, because it has been moved."""
+    save(tmp_path / "paxos/test_a", "first")
+    save(tmp_path / "paxos/test_a" / rerun, "second")
+    if in_results is not None:
+        attempt = {"failure": {"folder": str(Path("/elsewhere/paxos/test_a", in_results))}}
+        (tmp_path / "attempts.jsonl").write_bytes(msgspec.json.encode(attempt) + b"\n")
+    assert lab(tmp_path).endswith(f"{expected}\n")
+    assert lab(tmp_path / "paxos/test_a" / FILE).endswith("first\n")
+    save(tmp_path / "paxos/test_b", "another failure")
+    assert lab(tmp_path).endswith("\n2 traces. Name one of them to see it.\n")
