@@ -44,27 +44,26 @@ def debug(course: Course, **options: Any) -> int:
 @click.option("--seed", type=int, metavar="K", help="The seed with which the test fails.")
 @click.option("--out", type=NEW_FILE, metavar="FILE", help="File for the shrunk run.  [default: runs/shrunk.json]")
 @with_options("submission", "episode")
-@click.option(
-    "--runs", type=click.IntRange(min=1), default=2000, show_default=True, metavar="N", help="Stop after N runs."
-)
-@click.option(
-    "--seconds", type=click.FloatRange(min=0), default=300.0, show_default=True, help="Stop after this many seconds."
-)
+@click.option("--runs", type=click.IntRange(min=1), metavar="N", help="Stop after N runs.  [default: 2000]")
+@click.option("--seconds", type=click.FloatRange(min=0), metavar="S", help="Stop after S seconds.  [default: 300]")
 @hidden_patience
 def shrink(course: Course, **options: Any) -> int:
-    """Make a failing run of the simulation as small as possible.
+    """Make a failing run of the simulation smaller, and print its story.
+
+    The search stops early when it gains little. With --runs or --seconds, it goes on until that limit, or until nothing
+    more can be left out.
 
     \b
     lab shrink          the failure that `lab test` has just shown
     lab shrink kvpaxos::test_servers_in_a_storm --seed 17 --submission mine --out small.json
     """
-    from labs.debugger import shrinking
+    from labs.debugger import shrink_command
 
     if options["test"] is None:
         course, options = _with_shown_failure(course, options)
     if options["seed"] is None:
         raise BadUsage("add --seed K, with a seed that fails. Or name no test, to shrink the failure of the latest run")
-    return shrinking.shrink(course, **options)
+    return shrink_command.shrink(course, **options)
 
 
 def _with_shown_failure(course: Course, options: dict[str, Any]) -> tuple[Course, dict[str, Any]]:

@@ -19,8 +19,8 @@ Without a test's name, `lab debug` and `lab shrink` open a run of the last failu
 * `variable_search`: Finds the moments at which a variable changes.
 * `event_lines`: Describes an event in one line.
 
-`lab shrink` makes a run as small as possible (`shrinking`), and `lab replay` runs the result again (`replay_command`).
-Both commands use files that contain a run (`schedule_files`).
+`lab shrink` (`shrink_command`) makes a run smaller by leaving out its choices (`shrinking`), and `lab replay` runs the
+result again (`replay_command`). Both commands use files that contain a run (`schedule_files`).
 
 * The run is recorded once, so it takes no time to go to another moment. To show the state of the servers at some
   moment, the run is replayed up to that moment. It is the same run every time, because everything in it comes from

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from labs.catalogue.graded_item import GradedItem
 from labs.catalogue.selection import select_one
-from labs.debugger.fault_descriptions import random_faults
+from labs.debugger.fault_descriptions import faults_of_run
 from labs.debugger.fault_search import FaultSearch
 from labs.debugger.program_shrinking import shrink_program
 from labs.debugger.schedule_files import Schedule, job_of, run
@@ -25,15 +25,12 @@ from labs.runner.failure_artifacts import header_of_simulation, save_artifacts
 from labs.runner.failures import failure_of
 from labs.runner.options import TestOptions
 from labs.scoring.results import Failure
-from labs.simulation.errors import Runaway
 from labs.simulation.job import SimJob
 from labs.simulation.worker_pool import SimWorker
 from labs.support import explanation_errors
 from labs.support.exit_status import BadUsage
 from labs.traces import events
 
-FOLDER: Final = "simplest"
-"""The folder of the simplest run, inside the folder of the failed run."""
 SCHEDULE_FILE: Final = "run.json"
 """The file with the choices of the simplest run, for `lab replay` and `lab debug`."""
 
@@ -92,8 +89,6 @@ def _with_fewer_faults(
     progress: Callable[[str], object],
 ) -> Failure | None:
     """Leave out as many random faults and delays as possible, and save that run."""
-    if failure.finding.error == Runaway.__name__:
-        return None  # each run would take seconds, and the watchdog would end it at another moment
     search = FaultSearch(worker, job, failure, progress)
     search.run()
     simplest = None
@@ -101,7 +96,7 @@ def _with_fewer_faults(
         simplest = _save(search, worker, job, item, failure, options)
     finally:
         if simplest is None:  # the report must not find a trace without a verdict, for example after Ctrl-C
-            shutil.rmtree(Path(failure.folder, FOLDER), ignore_errors=True)
+            shutil.rmtree(Path(failure.folder, events.SIMPLER_FOLDER), ignore_errors=True)
     return simplest
 
 
@@ -111,7 +106,7 @@ def _save(
     """Repeat the best run of the search with a trace, and save its files."""
     if search.best is None:
         return None
-    folder = Path(failure.folder, FOLDER, str(failure.seed))
+    folder = Path(failure.folder, events.SIMPLER_FOLDER, str(failure.seed))
     outcome = run(worker, job, search.best.sim.choices, folder.parent)
     if outcome.sim.digest != search.best.sim.digest or not (folder / events.FILE).exists():
         return None
@@ -119,8 +114,7 @@ def _save(
     if events.has_gap(trace) and _has_whole_trace(failure):
         return None  # without delays, a loop of retries sends more messages, and the gap may hide the cause
     simplest = failure_of(item, replace(outcome, folder=str(folder)), options)
-    choices = [choice for choice in outcome.sim.choices if choice.time <= outcome.sim.virtual_seconds]
-    save_artifacts(item, outcome, folder, random_faults(choices, search.needed, trace))
+    save_artifacts(item, outcome, folder, faults_of_run(outcome, search.needed, trace))
     Schedule.of(item, job.patience, simplest.message, outcome).write(folder / SCHEDULE_FILE)
     return simplest
 

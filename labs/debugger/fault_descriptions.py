@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from labs.cluster.choices import DELAY_PREFIX, DISK_PREFIX, FATE_PREFIX, LOCK_PREFIX, Choice
 from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
+from labs.cluster.outcome import Outcome
 from labs.debugger.schedule_files import TEST_STEP_KIND, is_timing, kind_of, outcome_of, subject_of
 from labs.traces.events import TIME_DIGITS, TIME_RESOLUTION, Event, RandomFault
 
@@ -15,6 +16,12 @@ MAX_DELAYS: Final = 5
 """If a run has more ordinary delays than this, only the needed ones are described."""
 EVENT_OF_FAULT: Final = {"kill": "kill", "lose disk": "kill", "pause": "pause", "disk": "disk fault"}
 """A storm or an attack skips these faults if they are impossible. Otherwise the trace has this kind of event."""
+
+
+def faults_of_run(outcome: Outcome, needed: Sequence[Choice], trace: Sequence[Event]) -> list[RandomFault]:
+    """Like `random_faults`, for the choices that a run has made before its end."""
+    choices = [choice for choice in outcome.sim.choices if choice.time <= outcome.sim.virtual_seconds]
+    return random_faults(choices, needed, trace)
 
 
 def random_faults(choices: Sequence[Choice], needed: Sequence[Choice], trace: Sequence[Event]) -> list[RandomFault]:

@@ -8,6 +8,7 @@ or without the last ones if there are many. A fault is *needed* if that run pass
 The search is limited by the work of its runs and not by the clock, so a seed gives the same result on any machine.
 """
 
+import math
 from collections.abc import Callable, Sequence
 from typing import Final
 
@@ -19,6 +20,7 @@ from labs.debugger.schedule_files import TEST_STEP_KIND, is_timing, kind_of
 from labs.debugger.shrinking import leave_out_choices
 from labs.debugger.shrinking_state import Budget, Shrinker, without
 from labs.scoring.results import Failure
+from labs.simulation.errors import Runaway
 from labs.simulation.job import SimJob
 from labs.simulation.worker_pool import SimWorker
 from labs.support.text import pluralize
@@ -46,14 +48,22 @@ LAST_FAULTS_TESTED: Final = 2
 class FaultSearch:
     """The search for one failure of a job. After `run`, its results are in `best` and `needed`."""
 
-    def __init__(self, worker: SimWorker, job: SimJob, failure: Failure, progress: Callable[[str], object]) -> None:
+    def __init__(
+        self,
+        worker: SimWorker,
+        job: SimJob,
+        failure: Failure,
+        progress: Callable[[str], object],
+        budget: Budget | None = None,
+    ) -> None:
+        """`budget` can add limits for the runs and the time. It must not have counted any work yet."""
         self.needed: list[Choice] = []
         """The choices of `best` without which the test has passed."""
         self._failure = failure
         self._progress = progress
         self._work = WORK_BUDGET // GO_FACTOR if job.go else WORK_BUDGET
         self._max_steps = int(MAX_RUN_BUDGET_FRACTION * self._work)
-        self._budget = Budget()
+        self._budget = budget or Budget()
         job = replace(job, max_steps=self._max_steps, failed_twice=False, by_method=True)
         is_like = failure.finding.is_like
         self._shrinker = Shrinker(worker, job, is_like, self._budget, self._work_of, self._show_progress)
@@ -67,6 +77,8 @@ class FaultSearch:
 
     def run(self) -> None:
         """Search until nothing is left to try, or the work is used up."""
+        if self._failure.finding.error == Runaway.__name__:
+            return  # each run would take seconds, and the watchdog would end it at another moment
         if self._failure.steps > self._max_steps:
             return
         shrinker = self._shrinker
@@ -82,8 +94,7 @@ class FaultSearch:
         shrinker.is_same_failure = self.best.finding.is_same  # a detail is not worth a change of the failure
         with self._budget.one_pass(DETAILS_BUDGET_FRACTION * self._work):
             leave_out_choices(shrinker)
-        with self._budget.one_pass(self._work):
-            self._find_needed()
+        self._find_needed()
         if self._proof and not self.needed and len(_faults_and_delays(shrinker.choices)) > MAX_FAULTS_TO_TEST_ALL:
             shrinker.best, self.needed = self._proof
 
@@ -100,7 +111,7 @@ class FaultSearch:
                     break
                 last = self._last_that_matters(candidates)
                 kept.add(last.key)
-                if self.best and self._proof is None and self._is_needed(last):
+                if self.best and self._proof is None and _is_needed(shrinker, last):
                     self._proof = self.best, [last]
                 self._keep_similar(last, without(candidates, [last]))
 
@@ -125,16 +136,8 @@ class FaultSearch:
         return candidates[low]
 
     def _find_needed(self) -> None:
-        """Run the test without each fault, and then without each delay. The last ones are most likely needed."""
         self._progress("testing which faults the failure needs")
-        candidates = _faults_and_delays(self._shrinker.choices)
-        candidates.sort(key=lambda choice: (is_timing(choice), -choice.time))
-        for choice in candidates if len(candidates) <= MAX_FAULTS_TO_TEST_ALL else candidates[:LAST_FAULTS_TESTED]:
-            if self._is_needed(choice):
-                self.needed.append(choice)
-
-    def _is_needed(self, choice: Choice) -> bool:
-        return self._shrinker.passes_with(without(self._shrinker.choices, [choice]))
+        self.needed = find_needed(self._shrinker, self._work)
 
     def _work_of(self, outcome: Outcome) -> int:
         run = outcome.sim
@@ -144,6 +147,22 @@ class FaultSearch:
 
     def _show_progress(self, simpler: Outcome) -> None:
         self._progress(f"looking for a simpler run: {pluralize(len(simpler.sim.choices), 'random choice')} left")
+
+
+def find_needed(shrinker: Shrinker, max_work: float = math.inf) -> list[Choice]:
+    """Return faults and delays of the best run without which the test passes. This is a pass of its own."""
+    candidates = _faults_and_delays(shrinker.choices)
+    candidates.sort(key=lambda choice: (is_timing(choice), -choice.time))  # the last faults are most likely needed
+    needed = []
+    with shrinker.budget.one_pass(max_work):
+        for choice in candidates if len(candidates) <= MAX_FAULTS_TO_TEST_ALL else candidates[:LAST_FAULTS_TESTED]:
+            if _is_needed(shrinker, choice):
+                needed.append(choice)  # noqa: PERF401 (the pass can end in the middle of the loop)
+    return needed
+
+
+def _is_needed(shrinker: Shrinker, choice: Choice) -> bool:
+    return shrinker.passes_with(without(shrinker.choices, [choice]))
 
 
 def _is_fault(choice: Choice) -> bool:

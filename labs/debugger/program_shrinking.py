@@ -50,12 +50,9 @@ def shrink_program(
                 return True
         return False
 
-    try:
-        with budget.one_pass(max_work):
-            for seed_count in SEEDS_PER_TRY:
-                steps = delete_steps(steps, partial(fails, seed_count))
-    except KeyboardInterrupt:
-        budget.interrupted = True
+    with budget.until_interrupted(), budget.one_pass(max_work):
+        for seed_count in SEEDS_PER_TRY:
+            steps = delete_steps(steps, partial(fails, seed_count))
     return replace(job, episode=shrinker.job.episode, seeds=shrinker.job.seeds)
 
 

@@ -35,6 +35,8 @@ class Budget:
     """A time of `awake_clock`."""
     max_work: float = math.inf
     """The limit of the current pass. Unlike a deadline, it gives the same result on any machine."""
+    last_run_of_pass: float = math.inf
+    """A pass can set this to end itself before `max_runs`."""
     runs: int = 0
     work: int = 0
     """The work of all runs, in steps of the event loop."""
@@ -44,14 +46,22 @@ class Budget:
     @contextmanager
     def one_pass(self, max_work: float = math.inf) -> Iterator[None]:
         """Leave the block when it needs a run that the limits do not allow. The work of earlier passes counts, too."""
-        self.max_work = max_work
+        self.max_work, self.last_run_of_pass = max_work, math.inf
         with suppress(_BudgetSpent):
             yield
+
+    @contextmanager
+    def until_interrupted(self) -> Iterator[None]:
+        """Leave the block at Ctrl-C, and allow no further run. The simplest run so far is still useful."""
+        try:
+            yield
+        except KeyboardInterrupt:
+            self.interrupted = True
 
     def begin_run(self) -> None:
         """Count a run, or end the current pass."""
         is_spent = self.runs >= self.max_runs or self.work >= self.max_work or awake_clock.now() >= self.deadline
-        if is_spent or self.interrupted:
+        if is_spent or self.runs >= self.last_run_of_pass or self.interrupted:
             raise _BudgetSpent
         self.runs += 1
 

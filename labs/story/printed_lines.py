@@ -50,6 +50,8 @@ class Prints(NamedTuple):
     """How many lines were printed after the failure."""
     is_whole: bool = True
     """False if the trace lacks the middle of a long run, and so perhaps some lines."""
+    advice: str = "add -s to see more"
+    """How to see the lines that `last_rows` leaves out or cuts."""
 
     def last_rows(self, count: int, width: int) -> list[str]:
         """Return a heading and a row for each of the last `count` lines. Return [] if there is no line."""
@@ -58,9 +60,9 @@ class Prints(NamedTuple):
             return []
         rows = [line.row(_width_of_time(shown), width) for line in shown]
         if len(shown) < len(self.lines) or not self.is_whole:
-            return [f"{HEADING} (the last {len(shown)} of {self._total}; add -s to see more):", *rows]
+            return [f"{HEADING} (the last {len(shown)} of {self._total}; {self.advice}):", *rows]
         is_cut = any(row.endswith("…") for row in rows)
-        return [f"{HEADING} (add -s to see more):" if is_cut else f"{HEADING}:", *rows]
+        return [f"{HEADING} ({self.advice}):" if is_cut else f"{HEADING}:", *rows]
 
     def between(self, story: Sequence[Line], width: int) -> list[str]:
         """Return the rows of a story and those of the printed lines, in the order of the trace."""

@@ -6,6 +6,7 @@ import sys
 
 import pytest
 
+from labs.debugger.schedule_files import Schedule
 from labs.traces import events
 from tests.commands import LIMIT, ROOT, lab, planted
 
@@ -41,8 +42,13 @@ def test_the_verdict_has_the_call_that_the_needed_fault_has_hit(words, tmp_path)
     assert trace[-1].body["faults"] == [{"time": lost.t, "text": text, "call": lost.id, "is_needed": True}]
 
 
-def test_shrinking_names_a_message_by_its_method(words, tmp_path):
-    assert "pb-1 > pb-2: Forward " in lab("shrink", *words, "--out", tmp_path / "small.json", status=0).stdout
+def test_lab_shrink_tells_the_story_of_a_run_that_is_at_least_as_small(words, tmp_path):
+    lab("test", *words, "--world", "sim", "--out", tmp_path / "run", status=1)
+    (simplified,) = tmp_path.glob("run/**/simplest/1/run.json")
+    output = lab("shrink", *words, "--out", tmp_path / "small.json", status=0).stdout
+    assert re.search(r"(?s)What happened.*pb-1 → pb-2: Forward.*The test passes without this", output)
+    assert len(Schedule.read(tmp_path / "small.json").choices) <= len(Schedule.read(simplified).choices)
+    assert "pb-1 > pb-2: Forward " in lab("replay", tmp_path / "small.json", *words[-2:], status=1).stdout
 
 
 def test_the_message_comes_before_the_search_and_an_interruption_shows_the_original_run(words, tmp_path):

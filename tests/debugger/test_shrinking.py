@@ -5,8 +5,6 @@ import json
 import re
 import shlex
 from collections.abc import Callable, Sequence
-from contextlib import redirect_stdout
-from io import StringIO
 from pathlib import Path
 from typing import Any, Final
 
@@ -17,9 +15,9 @@ from labs.catalogue.selection import select_one
 from labs.cluster.choices import INFINITE_DELAY, Choice
 from labs.cluster.outcome import Outcome
 from labs.course import inherited_course
-from labs.debugger import shrinking
+from labs.debugger import shrink_command, shrinking
 from labs.debugger.schedule_files import VERSION, Schedule, describe, describe_counts, listing
-from labs.debugger.shrinking import leave_out_choices
+from labs.debugger.shrinking import MAX_RUNS_WITHOUT_GAIN, EarlyStop, leave_out_choices
 from labs.debugger.shrinking_state import Budget, Shrinker
 from labs.simulation.job import SimJob
 from labs.support.exit_status import EXIT_INTERRUPTED, BadUsage
@@ -121,6 +119,35 @@ def test_it_ends_after_the_maximum_number_of_runs() -> None:
     assert shrinker.budget.runs == 5
 
 
+def shrunk_with_early_stop(needs: Needs) -> Shrinker:
+    budget = Budget()
+    early_stop = EarlyStop(budget)
+    job = SimJob("", seeds=[1], record_choices=True)
+    shrinker = Shrinker(Runs(needs), job, FAILED.is_same, budget, on_simpler=early_stop.note)
+    shrinker.best = Outcome(1, "failed", finding=FAILED).with_sim(choices=MADE)
+    with budget.one_pass():
+        early_stop.note(shrinker.best)
+        leave_out_choices(shrinker)
+    return shrinker
+
+
+def test_small_gains_do_not_keep_the_search_going() -> None:
+    needed = {(choice.of, choice.number) for choice in MADE if choice.of != "storm"}
+    shrinker = shrunk_with_early_stop(lambda names, _: needed <= names)
+    assert len(shrinker.choices) == len(needed)
+    assert shrinker.budget.runs == MAX_RUNS_WITHOUT_GAIN
+    with shrinker.budget.one_pass():
+        shrinker.budget.begin_run()
+    assert shrinker.budget.runs == MAX_RUNS_WITHOUT_GAIN + 1, "only that pass has ended"
+
+
+def test_a_search_that_keeps_gaining_does_not_stop_early() -> None:
+    needed = {("delay of a > b", number) for number in range(0, 300, 30)}
+    shrinker = shrunk_with_early_stop(lambda names, _: needed <= names)
+    assert len(shrinker.choices) == len(needed)
+    assert shrinker.budget.runs > MAX_RUNS_WITHOUT_GAIN
+
+
 @pytest.mark.parametrize("limit", [{"deadline": 0.0}, {"interrupted": True}, {"work": 10}])
 def test_no_run_begins_after_a_limit_is_reached(limit: dict[str, Any]) -> None:
     budget = Budget(**limit)
@@ -185,7 +212,8 @@ def small(mine: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
         if done.returncode == 0:
             said = done.stdout.splitlines()
             assert said[0].startswith("before  ")
-            assert said[2].endswith(" (the limit)") == said[2].startswith("took    300 runs")
+            assert said[3].startswith("Stopped at the limit") == said[2].startswith("took    300 runs")
+            assert "What happened" in done.stdout
             assert said[-1] == f"replay  ./lab replay {file} --submission {mine}"
             return file
         assert f"with seed {seed} has passed" in done.stderr
@@ -194,7 +222,7 @@ def small(mine: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.mark.slow
 def test_an_interruption_saves_the_smallest_run_so_far(
-    mine: Path, small: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    mine: Path, small: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
     """The command that replays the saved run also works if the path contains a space."""
     place = tmp_path / "in here"
@@ -205,15 +233,13 @@ def test_an_interruption_saves_the_smallest_run_so_far(
         shrinker.fails_with([])
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(shrinking, "leave_out_choices", interrupt)
-    console = StringIO()
-    with redirect_stdout(console):
-        status = shrinking.shrink(
-            inherited_course(), TEST, Schedule.read(small).seed, place / "small.json", place / "mine"
-        )
+    monkeypatch.setattr(shrink_command, "leave_out_choices", interrupt)
+    seed = Schedule.read(small).seed
+    status = shrink_command.shrink(inherited_course(), TEST, seed, place / "small.json", place / "mine")
+    output = capfd.readouterr().out
     assert status == EXIT_INTERRUPTED
-    assert "(interrupted)" in console.getvalue()
-    (replay,) = re.findall("^replay  (.*)$", console.getvalue(), re.MULTILINE)
+    assert "Stopped by Ctrl-C." in output
+    (replay,) = re.findall("^replay  (.*)$", output, re.MULTILINE)
     assert lab(*shlex.split(replay)[1:]).returncode == 1
 
 
@@ -231,6 +257,30 @@ def test_a_shrunk_failure_is_small_and_replayed_exactly(mine: Path, small: Path,
             assert describe(choice) in done.stdout
     files = [tmp_path / attempt / str(schedule.seed) / "trace.jsonl" for attempt in "01"]
     assert files[0].read_bytes() == files[1].read_bytes() != b""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("limits", "stops_early"), [({}, True), ({"runs": 2000}, False), ({"seconds": 300}, False)])
+def test_only_a_search_without_limits_stops_early(
+    mine: Path,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capfd: pytest.CaptureFixture[str],
+    limits: dict[str, int],
+    stops_early: bool,
+) -> None:
+    monkeypatch.setattr(shrinking, "MAX_RUNS_WITHOUT_GAIN", 1)
+    assert shrink_command.shrink(inherited_course(), TEST, 2, tmp_path / "small.json", mine, **limits) == 0
+    assert ("Stopped early" in capfd.readouterr().out) == stops_early
+
+
+@pytest.mark.slow
+def test_a_failure_without_random_choices_has_nothing_to_shrink(tmp_path: Path) -> None:
+    wrong = planted("lab1_pbservice", "the restart of the backup is ignored", tmp_path)
+    words = "viewservice::test_restarted_backup_is_announced", "--seed", 1, "--submission", wrong
+    summary, story = lab("shrink", *words, "--out", tmp_path / "small.json", status=0).stdout.split("\n\n", 1)
+    assert summary == "There is nothing to shrink: the test fails without any random delay or fault."
+    assert "What happened" in story
 
 
 @pytest.mark.slow
