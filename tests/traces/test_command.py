@@ -6,6 +6,7 @@ import time
 from contextlib import closing
 from itertools import pairwise
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, Final
 
 import msgspec
@@ -14,6 +15,10 @@ from click.testing import CliRunner
 from syrupy.assertion import SnapshotAssertion
 
 from labs import cli
+from labs.course import inherited_course
+from labs.runner.options import TestOptions as Options
+from labs.scoring.results import Failure
+from labs.screen import run_command
 from labs.support.exit_status import BadUsage
 from labs.traces import perfetto, shiviz, story_traces
 from labs.traces.causality import lane, vector_clocks
@@ -341,3 +346,23 @@ def test_a_failure_with_two_traces_appears_once(
     assert lab(tmp_path / "paxos/test_a" / FILE).endswith("first\n")
     save(tmp_path / "paxos/test_b", "another failure")
     assert lab(tmp_path).endswith("\n2 traces. Name one of them to see it.\n")
+
+
+@pytest.mark.parametrize(
+    ("options", "is_noted"),
+    [
+        ({"watched": True}, True),
+        ({"out": Path("run")}, True),
+        ({"watched": True, "out": Path("run")}, False),
+        ({"is_grading": True, "out": Path("run")}, False),
+    ],
+)
+def test_only_a_screen_that_the_user_sees_replaces_the_shown_failure(
+    runs: Path, tmp_path: Path, options: dict[str, Any], is_noted: bool
+) -> None:
+    for name in ("old", "new"):
+        save(tmp_path / name, name)
+    story_traces.note_shown(str(tmp_path / "old"))
+    attempt = SimpleNamespace(failure=Failure("it fails", 1, "", str(tmp_path / "new")))
+    run_command._note_shown(SimpleNamespace(options=Options(course=inherited_course(), **options), failed=[attempt]))
+    assert lab().endswith("new\n" if is_noted else "old\n")
