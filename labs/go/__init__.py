@@ -24,5 +24,7 @@ A lab can be written in Go if there is a folder `go/` beside its manifest, with:
 * `roles/PACKAGE.go` for each package whose servers the tests start. These files are copied into `kit/main`. Such a file
   may name a function of the package in a line `//lab:needs FUNCTION`. If a submission lacks the package or this
   function, the file is left out. Then its servers cannot start, but the others still can.
+  The variables of a process are the fields of the objects that the solution registers, and of the clerk that a role
+  gives to `serveClerk`. For any other object, the role calls `node.Watch`.
 * `variants/`, if the skeletons of other courses need other roles.
 """

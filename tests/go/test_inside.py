@@ -125,7 +125,7 @@ def test_only_the_variables_that_a_step_has_set_differ(program):
 def test_a_long_string_is_cut_between_characters_and_shows_a_change_in_its_middle(program):
     _, one, other = (state.parts["text"].text for state in states(program, Ping("text", 65), Ping("text", 66)))
     assert one != other
-    assert re.fullmatch(r'"€+"…"€+" \(3001 bytes, checksum \w+\)', one)
+    assert re.fullmatch(r'"€+…€+" \(3001 bytes, checksum \w{8}\)', one)
     assert len(one) < variables.MAX_STRING_LENGTH
 
 

@@ -1,6 +1,7 @@
 package variables
 
 import (
+	"fmt"
 	"hash/fnv"
 	"reflect"
 	"strconv"
@@ -69,9 +70,9 @@ func quoted(text string) string {
 	}
 	sum := fnv.New32a()
 	sum.Write([]byte(text))
-	head, tail := text[:runeStart(text, maxStringLength/2)], text[runeStart(text, len(text)-maxStringLength/4):]
-	facts := strconv.Itoa(len(text)) + " bytes, checksum " + strconv.FormatUint(uint64(sum.Sum32()), 16)
-	return strconv.Quote(head) + "…" + strconv.Quote(tail) + " (" + facts + ")"
+	const half = maxStringLength / 2
+	head, tail := text[:runeStart(text, half)], text[runeStart(text, len(text)-half):]
+	return fmt.Sprintf("%q (%d bytes, checksum %08x)", head+"…"+tail, len(text), sum.Sum32())
 }
 
 // runeStart returns the start of the character that has the byte at this index.
