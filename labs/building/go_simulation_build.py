@@ -4,8 +4,12 @@ The first has no code of the submission. It fills Go's cache, which all submissi
 `kit/prepare`. If this build or the helper's check fails, then this version of Go does not fit. The second build makes
 the servers, after the helper has added hooks to the submission's loops and locks.
 
-`lab show` builds the servers once more, with a further hook that notes each line. Only it does, because the compiler
-then lays out memory in another way, which can change a long run.
+Any added code can change a long run, even if it is never called. It moves the program's types, and Go's library has
+maps whose keys are the addresses of types. These maps then need a bucket more or less, so the garbage collector starts
+at another moment, and reorders the goroutines. That is why two parts of the program are optional:
+
+* The hook that notes each line. Only `lab show` needs it, and compares the digest.
+* The reader of variables. It is left out to repeat a run that was saved before programs had it.
 """
 
 import json
@@ -40,6 +44,13 @@ _BUILD_COMMAND: Final = (
 )
 """`-s -w` leaves out the symbols for a debugger, so the linker is quicker. Stacks still have their files and lines."""
 _ENVIRONMENT: Final = {"LC_ALL": LOCALE, **BUILD_ENVIRONMENT, "CGO_ENABLED": "0"}  # C would need a second thread
+_WITHOUT_READER: Final = {
+    Path("kit/internal/node/watch.go"): b"package node\nfunc Watch(any) {}\n",
+    Path("kit/lockstep/variables_linux.go"): (
+        b"package lockstep\nconst hasReader = false\nfunc answerWithVariables(int64) {}\n"
+    ),
+}
+"""With these files, the compiler leaves no instruction of the reader in the program."""
 _FIRST_BUILD_MESSAGE: Final = "Preparing {} for the simulation. The first time, this can take a minute."
 
 
@@ -94,16 +105,17 @@ def build_for_simulation(
     builds: Path | None = None,
     announce: ProgressCallback = ignore_progress,
     with_lines: bool = False,
+    with_reader: bool = True,
 ) -> GoProgram:
     """Build a submission for the Go kit, once for each version. Raises `BuildFailed` and `NotBuilt`.
 
-    `with_lines` makes the program note which lines of the user's files run.
+    `with_lines` makes the program note which of the user's lines run. `with_reader` lets it describe its variables.
     """
     usual = Build.of(command, is_trusted=True)
     files = {name: file.content for name, file in usual.copy.files.items()}
     tools = toolchain(builds, announce, command.go_chosen_in(is_trusted=True))
     own = {name: text for name, text in files.items() if name.suffix == ".go" and name.parts[0] != "kit"}
-    files = go_submission.kit_for_simulation() | files
+    files = go_submission.kit_for_simulation() | files | ({} if with_reader else _WITHOUT_READER)
     numbered = _numbered_files(command, own) if with_lines else {}
     replaced = tools.library | _with_hooks(tools.helper, own, numbered)
     copy = _copy(files, replaced)
@@ -115,7 +127,7 @@ def build_for_simulation(
         # The hooks have moved the columns. A build without them raises the same errors at their true places.
         ensure_built(replace(build, copy=_copy(files, tools.library)), builds, ignore_progress)
         raise
-    return GoProgram(str(folder), tools.version, command.parameters(), list(numbered.values()))
+    return GoProgram(str(folder), tools.version, command.parameters(), with_reader, list(numbered.values()))
 
 
 def _numbered_files(command: SubmissionCommand, files: Mapping[Path, bytes]) -> dict[Path, NumberedFile]:

@@ -69,12 +69,14 @@ def debug(
 ) -> int:
     """Let the user step through a run. Return the exit status: 1 if a command has failed. Raises `BadUsage`."""
     debugged = DebuggedRun.of(course, test, seed, schedule, patience)
-    job = job_of(course, debugged.item, debugged.seed, submission, debugged.patience)
     if debugged.schedule is None:
+        job = job_of(course, debugged.item, debugged.seed, submission, debugged.patience)
         episode = episode or _failing_episode(debugged.item, job)
         debugged = replace(debugged, item=debugged.item.for_episode(episode))
     elif episode not in (None, debugged.item.episode):
         raise BadUsage(f"{schedule} is not the run that --episode names. Leave --episode out")
+    else:
+        job = debugged.schedule.job(course, submission)
     console = Console(highlight=False, markup=False, soft_wrap=not sys.stdout.isatty())
     choices = None if debugged.schedule is None else debugged.schedule.choices
     with DebugWorkerClient(replace_fields(job, episode=debugged.item.episode, schedule=choices)) as backend:

@@ -79,14 +79,16 @@ class ProgramCache:
 
 
 def simulated_program(
-    options: TestOptions, package: str, announce: ProgressCallback, with_lines: bool = False
+    options: TestOptions, package: str, announce: ProgressCallback, with_lines: bool = False, with_reader: bool = True
 ) -> GoProgram | None:
     """Build a lab in Go for the simulation. Return None for other languages. Raises `BuildFailed` and `NotBuilt`.
 
-    `with_lines` makes a second program, for `GoProcess.lines_run`. Compare its digest: a long run may differ.
+    The flags choose another program, in which a long run may differ. See `build_for_simulation`.
     """
     command = _command(options, package)
-    return build_for_simulation(command, options.builds, announce, with_lines) if command and command.kit else None
+    if command is None or not command.kit:
+        return None
+    return build_for_simulation(command, options.builds, announce, with_lines, with_reader)
 
 
 def _command(options: TestOptions, package: str) -> SubmissionCommand | None:

@@ -220,6 +220,8 @@ class GoProcess(SimProcess):
         """Return a copy of the server's fields. This has no effect on the run. Raises `Unreadable`."""
         if not platforms.LINUX:
             raise Unreadable("reading the variables of Go needs Linux")
+        if not self._program.has_reader:
+            raise Unreadable("an earlier release saved this run, and it repeats only in a build that cannot read them")
         if self._child is None:
             raise Unreadable("it is not running")
         if self._is_in_step:

@@ -12,8 +12,12 @@ import pytest
 from common import platforms
 from common.protocol import Get, Ping
 from labs.building.go_simulation_build import build_for_simulation
+from labs.cluster.outcome import Outcome
 from labs.course import given_files, read_course
 from labs.course.submission import commands
+from labs.debugger import schedule_files
+from labs.debugger.schedule_files import VERSION, Schedule
+from labs.go.simulated_program import GoProgram
 from labs.simulation import go_child
 from labs.traces import variables
 from labs.traces.variables import Unreadable, Value, changes
@@ -187,6 +191,36 @@ def test_a_server_without_readable_variables_says_why(program, monkeypatch):
             assert "needs Linux" in reason("unfinished")
 
     run(scenario, program)
+
+
+@needs_linux
+def test_a_build_for_runs_of_earlier_releases_has_no_reader(program, simulation_builds):
+    async def scenario(cluster):
+        await cluster.start("viewserver", "vs")
+        with pytest.raises(Unreadable, match="an earlier release saved this run"):
+            cluster.variables("vs")
+
+    earlier = build_for_simulation(commands(read_course(""), INSIDE)[PACKAGE], simulation_builds, with_reader=False)
+    run(scenario, earlier)
+    for name in (b"internal/variables.Encode", b"internal/node.Watch", b"lockstep.answerWithVariables"):
+        assert [name in Path(each.folder, "lab-server").read_bytes() for each in (program, earlier)] == [True, False]
+
+
+@pytest.mark.parametrize(
+    ("is_recent", "digest", "has_reader"),
+    [(False, "without", False), (False, "with", True), (False, "of other code", True), (True, "without", True)],
+)
+def test_a_saved_run_loses_the_reader_only_if_it_needs_that_to_repeat(monkeypatch, is_recent, digest, has_reader):
+    def build(*_, with_reader=True):
+        return GoProgram("", "go1", has_reader=with_reader)
+
+    def run(_worker, job, _choices):
+        return Outcome(1, "passed").with_sim(digest="with" if job.go.has_reader else "without")
+
+    monkeypatch.setattr(schedule_files, "simulated_program", build)
+    monkeypatch.setattr(schedule_files, "run", run)
+    saved = Schedule(VERSION, "paxos", "test_max", 1, 1.0, "", digest, [], go="go1", go_has_reader=is_recent)
+    assert saved.job(read_course(""), None).go.has_reader == has_reader
 
 
 # --- lines -----------------------------------------------------------------------------------------------------------

@@ -7,7 +7,7 @@ import (
 )
 
 // watched is an interface value that is hidden from the garbage collector. The size of all package variables with
-// pointers decides when it runs, so one more of them would change saved runs of the simulation.
+// pointers decides when it runs, so one more of them would change runs of the simulation.
 var watched [2]uintptr
 
 // Watch names the object whose fields the debugger and the report show as the variables of this process. Objects that

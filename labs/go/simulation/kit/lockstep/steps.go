@@ -116,7 +116,7 @@ func beginStep() {
 			answerWithStacks()
 			continue
 		}
-		if kind == state {
+		if hasReader && kind == state {
 			answerWithVariables(now)
 			continue
 		}

@@ -14,6 +14,7 @@ import (
 )
 
 const (
+	hasReader        = true
 	maxSecondsOfCopy = 10   // of CPU time. The harness's watchdog rests meanwhile.
 	atomicWrite      = 4096 // PIPE_BUF. With frames up to this size, a copy that is killed leaves no half frame.
 )

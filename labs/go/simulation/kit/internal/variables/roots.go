@@ -2,8 +2,7 @@
 //
 // It never calls a method of the solution. It does allocate, so it must run in a copy of the process.
 //
-// It has no package variables and no init function. Those would move the moments of garbage collections in every run,
-// and saved runs would no longer replay.
+// It has no package variables and no init function. Those would move the moments of garbage collections in every run.
 package variables
 
 import (
