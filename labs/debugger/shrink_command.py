@@ -44,6 +44,9 @@ from labs.traces import events
 
 DEFAULT_RUNS: Final = 2000
 DEFAULT_SECONDS: Final = 300.0
+NOT_REPEATABLE: Final = (
+    "Repeating the run gave a different run, so it cannot be shrunk. Something in it does not depend on the seed alone."
+)
 
 
 class _NotRepeatable(Exception):
@@ -86,29 +89,29 @@ def shrink(
     item = select_one(course, test).for_episode(episode)
     job = job_of(course, item, seed, submission, patience)
     out = _output_file(out)
-    with terminal() as console, TemporaryDirectory() as scratch:
+    with terminal() as console, SimWorker() as worker:
         try:
-            with SimWorker() as worker, animated(console.status("the failing run itself")) as status:
+            with animated(console.status("the failing run itself")) as status:
                 first = _failing_run(worker, job, item, schedule)
                 began = awake_clock.now()
                 search = _Search(worker, item, runs, seconds, status.update)
                 result = search.run(job, first, is_simplified=schedule is not None)
-                traced = _repeat(worker, result.job, result.best, Path(scratch))
         except _NotRepeatable:
-            console.out(
-                "Repeating the run gave a different run, so it cannot be shrunk. Something in it does not depend on the"
-                " seed alone.",
-                highlight=False,
-            )
+            _print(console, [Text(NOT_REPEATABLE)])
             return EXIT_FAILED
-        item = item.for_episode(traced.episode)
-        Schedule.of(item, patience, failure_of(item, traced).message, traced).write(out)
+        item = item.for_episode(result.best.episode)
+        # Save first: recording the story takes seconds, and Ctrl-C must not cost the result.
+        Schedule.of(item, patience, failure_of(item, result.best).message, result.best).write(out)
         _print(console, [*map(Text, _summary(item, first, result, awake_clock.now() - began)), Text()])
-        _print(console, _story(console, course, item, traced, result.needed, Path(scratch, str(traced.seed))))
+        exit_status = _tell_story(console, worker, course, item, result)
+        if exit_status == EXIT_FAILED:
+            if out.is_file():  # it may be /dev/null
+                out.unlink()
+            return EXIT_FAILED
         submission_option = f" --submission {shlex.quote(display_path(submission))}" if submission else ""
         replay = f"replay  {command()} replay {shlex.quote(display_path(out))}{submission_option}"
         _print(console, [Text(), Text(replay, "bold")])
-    return EXIT_INTERRUPTED if result.interrupted else EXIT_PASSED
+    return EXIT_INTERRUPTED if result.interrupted else exit_status
 
 
 def _output_file(out: Path | None) -> Path:
@@ -232,6 +235,20 @@ def _size(item: GradedItem, outcome: Outcome) -> str:
 
 def _choices_in_words(outcome: Outcome) -> str:
     return describe_counts(outcome.sim.choices) if outcome.sim.choices else "no random delays or faults"
+
+
+def _tell_story(console: Console, worker: SimWorker, course: Course, item: GradedItem, result: _Result) -> int:
+    """Repeat the best run with a trace, and print its story. Return the exit status."""
+    try:
+        with TemporaryDirectory() as scratch:
+            traced = _repeat(worker, result.job, result.best, Path(scratch))
+            _print(console, _story(console, course, item, traced, result.needed, Path(scratch, str(traced.seed))))
+    except _NotRepeatable:
+        _print(console, [Text("Repeating the shrunk run gave a different run, so it was not kept.")])
+        return EXIT_FAILED
+    except KeyboardInterrupt:
+        return EXIT_INTERRUPTED
+    return EXIT_PASSED
 
 
 def _story(

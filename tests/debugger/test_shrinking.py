@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, Final
+from unittest.mock import Mock
 
 import pytest
 from syrupy.assertion import SnapshotAssertion
@@ -234,6 +235,7 @@ def test_an_interruption_saves_the_smallest_run_so_far(
         raise KeyboardInterrupt
 
     monkeypatch.setattr(shrink_command, "leave_out_choices", interrupt)
+    monkeypatch.setattr(shrink_command, "_story", Mock(side_effect=KeyboardInterrupt))  # a second Ctrl-C
     seed = Schedule.read(small).seed
     status = shrink_command.shrink(inherited_course(), TEST, seed, place / "small.json", place / "mine")
     output = capfd.readouterr().out
