@@ -34,6 +34,7 @@ Students' commands:
 * `watch`: `lab test --watch` runs the tests again after each change.
 * `repl`: The prompt of `lab debug` and `lab up`: its commands, completion and help.
 * `debugger`: The commands `lab debug`, `lab shrink` and `lab replay` for simulated runs.
+* `inside`: `lab show` repeats a simulated failure, and records the lines, variables and prints of its servers.
 * `live`: `lab up` starts a live cluster to play with.
 * `starter`: A student's first files, from `lab new`, and notices about them.
 * `presubmit`: The checks of `lab pack`: what works on a student's machine, but would not in grading.

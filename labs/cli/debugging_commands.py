@@ -160,6 +160,14 @@ def trace(
     return trace_command.run(options)
 
 
+def record_for_report(place: Path, course: Course) -> None:
+    """Record the deferred traces, and then the view inside the servers."""
+    from labs.inside import recording
+
+    record_deferred_traces(place, course)
+    recording.record(place, course)
+
+
 def record_deferred_traces(place: Path, course: Course) -> None:
     """Record the traces that `lab test` has deferred. Most runs have none, and need not import the simulation."""
     from labs.debugger import deferred_traces

@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from labs.cli.debugging_commands import record_deferred_traces
+from labs.cli.debugging_commands import record_for_report
 from labs.cli.root_command import lab
 from labs.cli.shared_options import language_option, open_option
 from labs.course import Course
@@ -98,7 +98,7 @@ def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int
 @click.argument("run", metavar="[RUN or FILE]", default="latest")
 @open_option
 def show(course: Course, run: str, opens: bool) -> int:
-    """Show a run in the browser, with a picture of each failure.
+    """Show a run in the browser: a picture of each failure, with your code and variables.
 
     RUN is its folder, or its name in `runs`. Without one, show the latest run. FILE is a single trace.
     """
@@ -106,7 +106,7 @@ def show(course: Course, run: str, opens: bool) -> int:
     from labs.support.run_pruning import forget_usage
 
     try:
-        return show_command.show(run, opens, course, partial(record_deferred_traces, course=course))
+        return show_command.show(run, opens, course, partial(record_for_report, course=course))
     finally:
         forget_usage(Path(run))  # a report may be deep inside the folder of a run
 

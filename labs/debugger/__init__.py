@@ -4,7 +4,8 @@ After a failed test, `lab test` also looks for the simplest run that fails (`fau
 that remain in it (`fault_descriptions`), and saves it (`auto_shrink`). In a generated scenario, it first deletes steps
 of the program (`program_shrinking`). These searches and `lab shrink` share their state (`shrinking_state`).
 Without a test's name, `lab debug` and `lab shrink` open a run of the last failure that still fails (`shown_run`).
-`lab show` and `lab trace` record the traces that `lab test` has left out (`deferred_traces`).
+`lab show` and `lab trace` record the traces that `lab test` has left out (`deferred_traces`). `repetitions` checks
+that such a run may be repeated, and that its code is unchanged.
 
 `lab debug` steps forward and backward through a run:
 

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from labs.catalogue.graded_item import GradedItem
 from labs.catalogue.selection import select_one
 from labs.debugger.fault_descriptions import faults_of_run
+from labs.cluster.outcome import Outcome
 from labs.debugger.fault_search import FaultSearch
 from labs.debugger.program_shrinking import shrink_program
 from labs.debugger.schedule_files import Schedule, job_of, run
@@ -30,9 +31,10 @@ from labs.simulation.worker_pool import SimWorker
 from labs.support import explanation_errors
 from labs.support.exit_status import BadUsage
 from labs.traces import events
+from labs.traces.deferred import DeferredTrace
 
 SCHEDULE_FILE: Final = "run.json"
-"""The file with the choices of the simplest run, for `lab replay` and `lab debug`."""
+"""The file with the choices of the simplest run, for `lab replay`, `lab debug` and `lab show`."""
 
 
 def simplify(options: TestOptions, test: str, failure: Failure, progress: Callable[[str], object]) -> Failure | None:
@@ -75,6 +77,7 @@ def _replace_run(
             return None
         new_folder = Path(scratch, str(seed))
         save_artifacts(item, outcome, new_folder)
+        _note_how_to_repeat(failure, outcome, new_folder)
         folder.rename(Path(scratch, "original"))
         new_folder.rename(folder)
     return failure_of(item, replace(outcome, folder=failure.folder), options)
@@ -116,7 +119,16 @@ def _save(
     simplest = failure_of(item, replace(outcome, folder=str(folder)), options)
     save_artifacts(item, outcome, folder, faults_of_run(outcome, search.needed, trace))
     Schedule.of(item, job.patience, simplest.message, outcome).write(folder / SCHEDULE_FILE)
+    _note_how_to_repeat(failure, outcome, folder)
     return simplest
+
+
+def _note_how_to_repeat(original: Failure, outcome: Outcome, folder: Path) -> None:
+    """Let `lab show` repeat the simpler run in `folder`, with the same code as the `original` run."""
+    with suppress(FileNotFoundError):
+        saved = DeferredTrace.read(Path(original.folder))
+        ending = {"signature": outcome.finding.signature, "steps": outcome.sim.steps, "busy": outcome.sim.busy}
+        replace(saved, episode=outcome.episode or saved.episode, **ending).write(folder)
 
 
 def _has_whole_trace(failure: Failure) -> bool:

@@ -4,34 +4,27 @@ A trace is kept only if it shows the run that has failed. So the code must be un
 the same error after the same number of steps. For these failures, that is also the check that a seed repeats its run.
 """
 
-import os
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack
 from itertools import groupby
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Final, NamedTuple
+from typing import Final
 
-import msgspec
 from msgspec.structs import replace
 from rich.console import Console
 
-from labs.catalogue.graded_item import GradedItem
-from labs.catalogue.selection import select_one
-from labs.cluster.outcome import BusySince, Outcome
-from labs.course import Course, activate_course
-from labs.debugger.schedule_files import job_of
-from labs.runner.code_versions import CodeVersions
-from labs.runner.failure_artifacts import header_of_simulation, save_artifacts
+from labs.cluster.outcome import Outcome
+from labs.course import Course
+from labs.debugger.repetitions import Repeater, Repetition, read_own
+from labs.runner.failure_artifacts import save_artifacts
 from labs.runner.options import TestOptions
 from labs.screen.animation import animated
 from labs.simulation.errors import Runaway
-from labs.simulation.job import SimJob
 from labs.simulation.worker_pool import SimWorker
 from labs.support import compressed
 from labs.support.exit_status import BadUsage, interruptible
-from labs.support.paths import root
 from labs.support.text import pluralize, printable
 from labs.traces import deferred, events
 from labs.traces.deferred import DeferredTrace
@@ -41,16 +34,7 @@ MAX_TOTAL_STEPS: Final = 900_000
 WATCHDOG_STEPS: Final = 100_000
 """A run that a watchdog has to end counts as this many more steps, because it takes at least a second."""
 
-CODE_CHANGED: Final = "the code has changed since this run"
 NOT_REPEATED: Final = "the seed now gives another run: a file has changed, or the seed does not decide everything"
-NOT_YOURS: Final = "only the user and the copy of the labs that have run the test can repeat it"
-
-
-class _Recording(NamedTuple):
-    folder: Path
-    saved: DeferredTrace
-    test: GradedItem
-    job: SimJob
 
 
 def record(place: Path, course: Course) -> None:
@@ -89,7 +73,8 @@ def _note(reason: str, replays: list[str]) -> str:
     return printable(f"no trace can be recorded for {pluralize(len(replays), 'failure')}, because {reason}. {advice}")
 
 
-def _cost(saved: DeferredTrace) -> int:
+def cost_of(saved: DeferredTrace) -> int:
+    """Return the work of repeating a run, in steps."""
     error, _ = saved.signature
     needs_watchdog = error == Runaway.__name__ and not saved.busy
     return saved.steps + WATCHDOG_STEPS if needs_watchdog else saved.steps
@@ -103,65 +88,38 @@ class _TraceRecorder:
         """For each reason, the replay commands of the failures that have no trace because of it."""
         self.left_out = 0
         """The number of deferred traces beyond `MAX_TOTAL_STEPS`."""
-        self._course = course
-        """The course of a run that has named none."""
-        self._versions: dict[tuple[str, str], CodeVersions] = {}
+        self._repeater = Repeater(course)
 
-    def prepare(self, folders: Iterable[Path]) -> Iterator[_Recording]:
+    def prepare(self, folders: Iterable[Path]) -> Iterator[Repetition]:
         """Yield the runs to record, in the order of their tests, until they have `MAX_TOTAL_STEPS`."""
         steps = 0
         for folder, saved in sorted(self._read(folders), key=lambda each: each[1].rank):
             if not deferred.is_deferred(folder):
-                steps += _cost(saved)  # otherwise each `lab show` would record more
+                steps += cost_of(saved)  # otherwise each `lab show` would record more
             elif steps >= MAX_TOTAL_STEPS:
                 self.left_out += 1
             else:
                 try:
-                    yield self._recording(folder, saved)
-                    steps += _cost(saved)
+                    yield self._repeater.prepare(folder, saved)
+                    steps += cost_of(saved)
                 except BadUsage as error:
                     self.problems[str(error)].append(saved.replay)
 
     def _read(self, folders: Iterable[Path]) -> Iterator[tuple[Path, DeferredTrace]]:
         for folder in folders:
             try:
-                saved = DeferredTrace.read(folder)
-                is_own = (folder / deferred.FILE).stat().st_uid == os.getuid()
-            except (OSError, msgspec.DecodeError):
-                self.problems[f"the file {deferred.FILE} cannot be read"].append("")
-                continue
-            # The file names code to run. Looking at somebody else's results must not run their code.
-            if (is_own and saved.harness == str(root())) or not deferred.is_deferred(folder):
-                yield folder, saved
-            else:
-                self.problems[NOT_YOURS].append("")
+                yield folder, read_own(folder)
+            except BadUsage as error:
+                if deferred.is_deferred(folder):
+                    self.problems[str(error)].append("")
 
-    def _recording(self, folder: Path, saved: DeferredTrace) -> _Recording:
-        """Raises `BadUsage` if the run cannot be repeated."""
-        course = self._course_of(saved)
-        submission = Path(saved.submission) if saved.submission else None
-        if submission and not submission.is_dir():
-            raise BadUsage(f"the submission {submission} is gone")
-        test = select_one(course, str(course.locate(saved.test))).for_episode(saved.episode)
-        versions = self._versions.setdefault((saved.course, saved.submission), CodeVersions(course, submission))
-        if versions.of(test) != saved.code:
-            raise BadUsage(CODE_CHANGED)
-        job = job_of(course, test, saved.seed, submission, saved.patience)
-        header = header_of_simulation(test, saved.seed, saved.replay, job.go)
-        stop_at = BusySince(*saved.busy) if saved.busy else None
-        job = replace(job, header=header, record_choices=False, digests=False, trace_at_once=True, stop_at=stop_at)
-        return _Recording(folder, saved, test, job)
-
-    def _course_of(self, saved: DeferredTrace) -> Course:
-        return activate_course(Path(saved.course)) if saved.course else self._course
-
-    def run(self, recordings: list[_Recording]) -> Iterator[None]:
+    def run(self, recordings: list[Repetition]) -> Iterator[None]:
         """Simulate the runs on all cores, and keep their traces. Yield after each."""
         for _, of_course in groupby(recordings, lambda each: each.saved.course):
             yield from self._run_of_one_course(list(of_course))
 
-    def _run_of_one_course(self, recordings: list[_Recording]) -> Iterator[None]:
-        course = self._course_of(recordings[0].saved)  # the workers inherit it
+    def _run_of_one_course(self, recordings: list[Repetition]) -> Iterator[None]:
+        course = self._repeater.course_of(recordings[0].saved)  # the workers inherit it
         with ExitStack() as stack:
             # A trace gets its name only when it is complete, because another command may be reading the folder.
             by_scratch = {}
@@ -176,7 +134,7 @@ class _TraceRecorder:
                 self._keep(by_scratch[str(job.folder)], outcome, Path(str(job.folder), str(outcome.seed)))
                 yield
 
-    def _keep(self, recording: _Recording, outcome: Outcome, scratch: Path) -> None:
+    def _keep(self, recording: Repetition, outcome: Outcome, scratch: Path) -> None:
         """If the run has failed as before, move its trace from the folder `scratch` to that of the failure."""
         folder, saved, test, _ = recording
         # How far an endless loop gets before the watchdog ends it depends on the machine.
@@ -190,5 +148,5 @@ class _TraceRecorder:
         except OSError as error:
             self._note_write_error(recording, error)
 
-    def _note_write_error(self, recording: _Recording, error: OSError) -> None:
+    def _note_write_error(self, recording: Repetition, error: OSError) -> None:
         self.problems[f"the run's folder cannot be written ({error.strerror})"].append(recording.saved.replay)

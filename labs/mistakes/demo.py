@@ -7,6 +7,7 @@ import os
 import shlex
 import subprocess
 import sys
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
@@ -15,6 +16,7 @@ import click
 
 from labs.course import ENVIRONMENT_VARIABLE, activate_course, built_in_labs, inherited_course, mistakes
 from labs.course.manifest import Lab
+from labs.inside import recording
 from labs.report import show_command
 from labs.support.exit_status import EXIT_FAILED, EXIT_PASSED, BadUsage
 from labs.support.files import copy_all, glob_files
@@ -51,7 +53,7 @@ def run(opens: bool) -> int:
         raise BadUsage(f"this test should have failed. `{command()} doctor` checks this machine")
 
     _heading("4. The tests of 2015 have passed. Ours has found a stale read, and the report draws it")
-    show_command.show(str(runs_folder() / "latest"), opens)
+    show_command.show(str(runs_folder() / "latest"), opens, course, partial(recording.record, course=course))
     click.echo(f"The same test in real processes: {command()} test {OUR_TEST} {shlex.join(submission)}")
     return EXIT_PASSED
 

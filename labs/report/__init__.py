@@ -15,7 +15,8 @@ Below the story, a picture shows the whole run. It is drawn by the scripts in `s
 * `painter`: Draws the part of the picture that is visible.
 * `diagram`: Lets the user move, zoom and select. It uses `list` and `details`.
 * `table`, `timeline`: Draw the state table, and move it through time.
-* `sequence_diagram`: Lets the user choose a row of the story.
+* `sequence`: Lets the user choose a row of the story.
+* `inside`: Shows the view inside the servers for that row. It uses `source` and `variables`.
 * `report`: The script of the page itself.
 * `dom`: Creates elements.
 

@@ -26,7 +26,7 @@ from labs.story.build_story import Story, story_of
 from labs.support import compressed, explanation_errors
 from labs.support.html import render
 from labs.support.paths import HARNESS_FOLDER, command, display_path
-from labs.traces import events, state_table_builder
+from labs.traces import deferred, events, inside_record, state_table_builder
 from labs.traces.events import Event, Header
 from labs.traces.field_names import named_run
 
@@ -42,6 +42,9 @@ SCRIPT_MODULES: Final = (
     "table",
     "timeline",
     "sequence",
+    "source",
+    "variables",
+    "inside",
     "report",
 )
 """The modules of the script. Each comes after the modules that it imports."""
@@ -77,6 +80,11 @@ class Section:
     """The sequence diagram of the story, if the run has one."""
     decisive_fault: str = ""
     """A random delay or fault without which the run passes."""
+    inside: str = ""
+    """The view inside the servers, packed like `data`."""
+    inside_problem: str = ""
+    inside_command: str = ""
+    """Why a simulated failure has no such view, and the command that gives it one."""
     explanation_errors: list[str] = field(default_factory=list)
     """The tracebacks of errors in making the story or the state table."""
 
@@ -144,6 +152,8 @@ def sections_of(reported_tests: Iterable[ReportedTest], course: Course | None) -
             used_bytes += size
             try:
                 _fill(section, reported.trace, course)
+                if section.diagram and reported.trace.name == events.FILE:
+                    _add_inside(section, reported.trace.parent)
             except (events.UnreadableTrace, OSError) as error:
                 section.problem = f"The trace cannot be shown: {error}"
         yield section
@@ -163,6 +173,20 @@ def _fill(section: Section, trace: Path, course: Course | None) -> None:
         history = state_table_builder.build_table_history(header, recorded, course, story.subject)
         table = history.for_page(story.servers) if history else None
     section.data = pack(header, recorded, story, table)
+
+
+def _add_inside(section: Section, folder: Path) -> None:
+    """Add the view inside the servers, or say why there is none. Raises `OSError`."""
+    status = inside_record.status_in(folder)
+    if status is None:
+        if (folder / deferred.FILE).exists():
+            section.inside_problem = "This command adds your code, variables and prints to each row:"
+            section.inside_command = f"{command()} show {shlex.quote(display_path(folder))}"
+    elif status.problem:
+        section.inside_problem = f"{status.problem} Run the test again:" if status.command else status.problem
+        section.inside_command = status.command
+    else:
+        section.inside = b64encode((folder / inside_record.FILE).read_bytes()).decode()
 
 
 def _name(reported: ReportedTest) -> str:
@@ -192,7 +216,10 @@ def _final_crash(recorded: list[Event], story: Story) -> int | None:
 
 def pack(header: Header, recorded: list[Event], story: Story, table: dict[str, Any] | None) -> str:
     """Return a trace as base64 text, which is safe inside HTML."""
-    lines = [{"t": line.time, **line._asdict()} for line in story.lines]
+    lines = [
+        {"t": line.time, "key": inside_record.key_of_row(line.event, line.calls, line.names), **line._asdict()}
+        for line in story.lines
+    ]
     data = {
         "header": header,
         "columns": columns(recorded) | message_columns(recorded),

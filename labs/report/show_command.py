@@ -18,7 +18,7 @@ from labs.support import compressed
 from labs.support.exit_status import EXIT_PASSED, BadUsage
 from labs.support.paths import display_path
 from labs.support.run_folders import find_run, locate
-from labs.traces import deferred, events
+from labs.traces import deferred, events, inside_record
 
 REPORT_FILE: Final = "report.html"
 """The report's name in the folder of its run."""
@@ -27,12 +27,12 @@ REPORT_FILE: Final = "report.html"
 def show(run: str, opens: bool, course: Course | None = None, record: Callable[[Path], None] | None = None) -> int:
     """Make the report if needed, and open it if `opens` is true. Returns the exit status. Raises `BadUsage`.
 
-    `record` records the deferred traces in a folder.
+    `record` makes the records that `lab test` has deferred, in a folder or for one trace.
     """
     named = locate(Path(run))
     is_file = named.is_file() or (named.name == events.FILE and deferred.is_deferred(named.parent))
     run_path = named if is_file else find_run(run)  # a file, such as a trace, or a run's folder
-    if record and deferred.folders_in(run_path):
+    if record and _has_repeatable_run(run_path):
         record(run_path)
     report = _report_beside(run_path) if run_path.is_file() else run_path.resolve() / REPORT_FILE
     if report == run_path:
@@ -66,6 +66,12 @@ def write(file: Path, run: ReportedRun, course: Course | None = None) -> Path:
     return file
 
 
+def _has_repeatable_run(place: Path) -> bool:
+    if place.name == events.FILE:
+        return (place.parent / deferred.FILE).exists()
+    return bool(deferred.folders_in(place, with_recorded=True))
+
+
 def _report_beside(file: Path) -> Path:
     return Path(str(file).removesuffix(compressed.SUFFIX)).with_suffix(".html")
 
@@ -74,8 +80,11 @@ def _is_up_to_date(report: Path, run_path: Path) -> bool:
     """Whether the report exists and is newer than the results and traces that it shows."""
     if not report.is_file():
         return False
-    sources = [run_path] if run_path.is_file() else [run_path / RESULT_FILE, run_path / ATTEMPTS_FILE]
-    sources += compressed.find(run_path, events.FILE)
+    if run_path.is_file():
+        sources = [run_path, run_path.with_name(inside_record.FILE)]
+    else:
+        sources = [run_path / RESULT_FILE, run_path / ATTEMPTS_FILE]
+        sources += [*compressed.find(run_path, events.FILE), *run_path.rglob(inside_record.FILE)]
     return all(not each.exists() or each.stat().st_mtime <= report.stat().st_mtime for each in sources)
 
 

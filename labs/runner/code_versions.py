@@ -27,18 +27,21 @@ class CodeVersions:
         key = test.suite, test.file
         if key not in self._versions:
             tests = helper_imports.needed_by([test.file], [test.file.parent]) if test.is_own() else [test.file]
-            self._versions[key] = self._hash([*self._files_of(test.suite), *tests, root() / HANDOUT_CHECKSUMS])
+            self._versions[key] = self._hash(
+                [*self.sources_of(test.suite).values(), *tests, root() / HANDOUT_CHECKSUMS]
+            )
         return self._versions[key]
 
-    def _files_of(self, suite: Suite) -> list[Path]:
-        """Return the sources of a lab, without the folders of the services that use this one.
+    def sources_of(self, suite: Suite) -> dict[Path, Path]:
+        """Return the user's sources by their names in the lab, without the folders of the services that use this one.
 
         So work on `kvpaxos` leaves the results of `paxos` valid.
         """
         if suite.package not in self._sources:
             self._sources[suite.package] = self._find_sources(suite.package)
         above = {other.name for other in self._course.suites if suite in self._course.suites_below(other)}
-        return [file for name, file in sorted(self._sources[suite.package].items()) if above.isdisjoint(name.parts)]
+        sources = sorted(self._sources[suite.package].items())
+        return {name: file for name, file in sources if above.isdisjoint(name.parts)}
 
     def _find_sources(self, package: str) -> dict[Path, Path]:
         if self._submission:

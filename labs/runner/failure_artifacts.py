@@ -51,6 +51,7 @@ def verdict_of(item: GradedItem, outcome: Outcome, time: float, faults: Iterable
     verdict.subject = finding.subject
     verdict.symptom = finding.symptom
     verdict.proof = list(finding.proof)
+    verdict.digest = outcome.sim.digest
     return Event(time, "verdict", body=verdict, text=failure.message)
 
 

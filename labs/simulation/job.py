@@ -44,7 +44,7 @@ class SimJob(msgspec.Struct):
     max_history_bytes: int | None = None
     """The history of a passed run is left out if it has more than about this many bytes, even for `histories`."""
     digests: bool = True
-    """Whether every outcome needs a digest. A run without one is faster."""
+    """Whether every outcome needs a digest. A run with a trace always has one. A run without one is faster."""
     first_twice: bool = False
     """Whether to run the first seed twice, to check that both runs are the same."""
     failed_twice: bool = True

@@ -229,6 +229,16 @@ class ChildProcess:
         self._unread.append(rest)
         return lines
 
+    def wait_for_lines(self) -> list[bytes] | None:
+        """Like `read`, but wait for at least one line. Return [] if none comes within `WALL_CLOCK_TIMEOUT`."""
+        with selectors.DefaultSelector() as selector:
+            selector.register(self, selectors.EVENT_READ)
+            for timeout in awake_clock.timeouts(WALL_CLOCK_TIMEOUT):
+                lines = self.read() if selector.select(timeout) else []
+                if lines != []:
+                    return lines
+        return []
+
     def describe_exit(self) -> str:
         """Return a message about the end of the process: its exit status and what it printed."""
         assert self._process is not None

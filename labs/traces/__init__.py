@@ -6,7 +6,8 @@ Real processes and the simulation write the same file format, so every tool that
 * `events`: The file format: a header, then one event per line.
 * `kinds`: The table of the kinds of event. `fault_states` uses it to follow which servers and links have a fault.
 * `legacy`: Upgrades the events of old traces when they are read.
-* `deferred`: The file that stands in for a trace of the simulation until somebody needs it.
+* `deferred`: The file that says how to repeat a simulated failure, to record more of it on demand.
+* `inside_record`: The file with the lines, variables and prints of the servers, for each row of a story.
 * `findings`: Why a run has failed, as a value.
 * `recorder`: Collects the events of a run, passes them on to subscribers, and writes the file.
 * `saved_test_requests`: Saves the requests of a test, for labs that check histories with a function of their own.

@@ -1,7 +1,8 @@
-"""A deferred trace: a small file that stands in for the trace of a simulated failure until somebody needs it.
+"""How to repeat a simulated failure: a small file in its folder, for the records that are made only on demand.
 
 Recording a trace takes longer than the run itself, and unfinished work fails most of its tests. So `lab test` traces
-only the failure that it shows. `labs/debugger/deferred_traces.py` records the others.
+only the failure that it shows, and `labs/debugger/deferred_traces.py` records the others. The view inside the servers
+is always deferred (`labs/inside`).
 """
 
 from pathlib import Path

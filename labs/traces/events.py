@@ -113,6 +113,8 @@ class RunVerdict(msgspec.Struct, omit_defaults=True):
     """The random faults that the search for a simpler run has kept, in order of time. Empty without a search."""
     rules: list[str] = []
     """The rules that the failed check is about, the most specific first, one line for each."""
+    digest: str = ""
+    """In the simulation, a checksum of the failed run. A repetition with the same digest is the same run."""
 
     # The names that these fields had in earlier releases.
     parting = property(lambda self: self.decisive_fault)

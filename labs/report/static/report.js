@@ -2,27 +2,30 @@
 
 import {Diagram} from "./diagram.js";
 import {copy} from "./dom.js";
+import {Inside} from "./inside.js";
 import {Sequence} from "./sequence.js";
 import {Timeline} from "./timeline.js";
 
 const COPIED = 1500;
 
-/** Unpacks a trace that is embedded in the page. */
+/** Unpacks a trace or a record that is embedded in the page. */
 async function unpacked(name) {
   const held = document.getElementById(name), bytes = Uint8Array.from(atob(held.textContent), (letter) => letter.charCodeAt(0));
   held.remove();
   return new Response(new Blob([bytes]).stream().pipeThrough(new DecompressionStream("gzip"))).json();
 }
 
-/** Fills the picture, the table and the story of a test, and makes each follow the others. */
-function fill(view, diagram, {header, columns, table, story}) {
+/** Fills the picture, the table, the story and the view inside the servers, and makes each follow the others. */
+function fill(view, diagram, {header, columns, table, story}, record) {
   diagram.load(header, columns, {roles: table?.roles, story});
   const {trace} = diagram;
   const figure = view.querySelector(".story");
+  const inside = record && new Inside(view.querySelector(".inside"), record);
   const sequence = figure && new Sequence(figure, trace.story.lines, (line) => {
     diagram.toLine(line);
-    moveTo(line.moment);
-  });
+    timeline?.show(line.moment);
+    diagram.point(line.moment);
+  }, (line) => inside?.show(line.key));
   const timeline = table?.rows.length ? new Timeline(view.querySelector(".servers"), table, trace, moveTo) : null;
 
   function show(event) {
@@ -38,6 +41,17 @@ function fill(view, diagram, {header, columns, table, story}) {
   diagram.options.onSelect = (event) => event >= 0 && timeline && moveTo(event);
   diagram.options.onFailure = () => show(trace.failure);
   sequence?.show(trace.failure);
+  if (inside) addEventListener("keydown", (event) => view.hidden || onArrowKey(event, sequence, inside));
+}
+
+/** Up and down choose a row, left and right a process. The controls below the first screen keep their own keys. */
+function onArrowKey(event, sequence, inside) {
+  const isOurs = event.target === document.body ? scrollY < innerHeight / 2 : event.target.closest(".window");
+  if (!isOurs || event.defaultPrevented || event.altKey || event.ctrlKey || event.metaKey || event.shiftKey) return;
+  if (event.key === "ArrowUp" || event.key === "ArrowDown") sequence.move(event.key === "ArrowUp" ? -1 : 1);
+  else if (event.key === "ArrowLeft" || event.key === "ArrowRight") inside.move(event.key === "ArrowLeft" ? -1 : 1);
+  else return;
+  event.preventDefault();
 }
 
 class Report {
@@ -62,7 +76,8 @@ class Report {
     if (!place || this.diagrams.has(view.id)) return;
     const diagram = new Diagram(place);
     this.diagrams.set(view.id, diagram);
-    fill(view, diagram, await unpacked(place.dataset.trace));
+    const record = view.querySelector(".inside")?.dataset.record;
+    fill(view, diagram, await unpacked(place.dataset.trace), record && await unpacked(record));
     await new Promise(requestAnimationFrame);
     await new Promise((drawn) => setTimeout(drawn));
     /** Milliseconds from loading the page to the first picture, for benchmarks. */

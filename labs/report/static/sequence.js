@@ -3,17 +3,19 @@
 const STEPS = {ArrowUp: -1, ArrowDown: 1};
 
 export class Sequence {
-  /** `lines` are those of `Trace.story`. `onPick(line)` is called when the reader chooses a row. */
-  constructor(element, lines, onPick) {
-    this.lines = lines;
+  /**
+   * `lines` are those of `Trace.story`. `onPick(line)` is called when the reader chooses a row, and `onMark(line)`
+   * whenever another row becomes the current one.
+   */
+  constructor(element, lines, onPick, onMark) {
+    Object.assign(this, {lines, onPick, onMark, current: -1});
     this.rows = [...element.querySelectorAll("button")].slice(0, lines.length);
     this.rows.forEach((row, place) => {
       if (lines[place].letter) row.dataset.letter = lines[place].letter;
-      row.addEventListener("click", () => {
-        onPick(lines[place]);
-        this._mark(place);
+      row.addEventListener("click", () => this._pick(place));
+      row.addEventListener("keydown", (event) => {
+        if (event.key in STEPS && this._moveTo(place + STEPS[event.key])) event.preventDefault();
       });
-      row.addEventListener("keydown", (event) => this._key(event, place));
     });
   }
 
@@ -22,15 +24,27 @@ export class Sequence {
     this._mark(this.lines.findLastIndex((line) => line.moment <= event));
   }
 
-  _mark(current) {
-    this.rows.forEach((row, place) => (place === current ? row.setAttribute("aria-current", "step") : row.removeAttribute("aria-current")));
+  /** Chooses the row that is this many rows below the current one. */
+  move(count) {
+    this._moveTo(this.current + count);
   }
 
-  _key(event, place) {
-    const next = this.rows[place + STEPS[event.key]];
-    if (!next) return;
-    event.preventDefault();
-    next.focus();
-    next.click();
+  _moveTo(place) {
+    if (!this.rows[place]) return false;
+    this._pick(place);
+    this.rows[place].focus();
+    return true;
+  }
+
+  _pick(place) {
+    this.onPick(this.lines[place]);
+    this._mark(place);
+  }
+
+  _mark(current) {
+    if (current === this.current) return;
+    this.current = current;
+    this.rows.forEach((row, place) => (place === current ? row.setAttribute("aria-current", "step") : row.removeAttribute("aria-current")));
+    if (current >= 0) this.onMark(this.lines[current]);
   }
 }

@@ -1,0 +1,78 @@
+/** The view inside the servers, for the current row of the story. See labs/traces/inside_record.py. */
+
+import {el} from "./dom.js";
+import {sources} from "./source.js";
+import {VariableTree} from "./variables.js";
+
+export class Inside {
+  constructor(element, record) {
+    this.record = record;
+    this.rows = new Map(record.rows.map((row) => [row.key, row]));
+    this.tree = new VariableTree(record.values);
+    this.tabs = el("div", {class: "processes"});
+    this.code = el("div", {class: "code"});
+    this.steps = el("div", {class: "steps"});
+    this.state = el("div", {class: "variables"});
+    element.append(this.tabs, this.code, this.steps, this.state);
+  }
+
+  /** Shows the row of the story that has this key. */
+  show(key) {
+    const row = this.rows.get(key);
+    this.processes = row?.processes ?? [];
+    if (this.processes.length) {
+      this._choose(this.processes.find(({name}) => name === row.first));
+    } else {
+      for (const part of [this.tabs, this.steps, this.state]) part.replaceChildren();
+      this.code.replaceChildren(note("No server or clerk takes part in this row."));
+    }
+  }
+
+  /** Shows the process that is this many tabs to the right. */
+  move(count) {
+    const next = this.processes[this.processes.indexOf(this.process) + count];
+    if (next) this._choose(next);
+  }
+
+  _choose(process) {
+    this.process = process;
+    this.tabs.replaceChildren(el("h3", {}, "Inside"), ...this.processes.map((each) =>
+      el("button", {type: "button", "aria-pressed": String(each === process), onclick: () => this._choose(each)}, each.name)),
+    el("span", {class: "keys"}, "↑ ↓ rows, ← → servers"));
+    this.steps.replaceChildren(...process.steps.map((step) => this._step(step)));
+    this._narrow(null);
+    this.steps.scrollTop = this.steps.querySelector(".own")?.offsetTop ?? 0;
+  }
+
+  _step(step) {
+    const time = step.began === step.ended ? seconds(step.began) : `${seconds(step.began)} to ${seconds(step.ended)}`;
+    const heading = el("button", {type: "button", title: "show the lines and the variables of this step alone",
+      onclick: () => this._narrow(step === this.step ? null : step)}, el("span", {class: "time"}, time), " ", step.label);
+    const changes = step.changes.map(([path, old, now]) => el("div", {class: "change"}, el("b", {}, path), ": ", el("del", {}, old), " → ", el("ins", {}, now)));
+    const notes = step.notes.length || changes.length ? step.notes : ["No variable changed."];
+    return el("div", {class: step.is_own ? "step own" : "step"}, heading,
+      ...step.prints.map((line) => el("div", {class: "printed"}, line)), ...changes, ...notes.map(note));
+  }
+
+  /** Shows the lines and the variables of one step. With null, shows those of the row's own steps, if it has any. */
+  _narrow(step) {
+    const {steps, name} = this.process, own = steps.filter((each) => each.is_own);
+    const shown = step ? [step] : own.length ? own : steps;
+    this.step = step;
+    steps.forEach((each, place) => this.steps.children[place].firstChild.setAttribute("aria-pressed", shown.includes(each)));
+    this._showCode(shown.flatMap((each) => each.lines));
+    const {state} = step ?? this.process, changed = shown.flatMap((each) => each.changes.map(([path]) => path));
+    this.state.replaceChildren(el("h4", {}, `Variables of ${name} after this ${step ? "step" : "row"}`),
+      ...[this.process.note].filter(Boolean).map(note), ...(typeof state === "string" ? [note(state)] : this.tree.rows(state, changed)));
+  }
+
+  _showCode(places) {
+    const files = sources(this.record.files, places);
+    this.code.replaceChildren(...(files.length ? files : [note(this.record.note || "No line of your files ran here.")]));
+    const first = this.code.querySelector(`[data-line="${places[0]?.[1]}"]`);
+    this.code.scrollTop = first ? first.offsetTop - 3 * first.offsetHeight : 0;
+  }
+}
+
+const note = (text) => el("p", {class: "none"}, text);
+const seconds = (time) => time.toFixed(4);

@@ -1,0 +1,36 @@
+/** The user's source files, with the lines that ran. As in a diff, long stretches of other lines are folded. */
+
+import {el} from "./dom.js";
+
+/** This many lines stay visible around each line that ran. */
+const CONTEXT = 2;
+/** A shorter stretch is not folded, because it often is the branch that was not taken. */
+const SHORTEST_FOLD = 5;
+
+/** Returns an element for each file. `places` has `[file, line]`, in the order in which the lines first ran. */
+export function sources(files, places) {
+  return [...Map.groupBy(places, ([file]) => file)].map(([file, own]) => listing(files[file], new Set(own.map(([, line]) => line))));
+}
+
+function listing({name, lines}, ran) {
+  const near = new Set([...ran].flatMap((line) => Array.from({length: 2 * CONTEXT + 1}, (_, offset) => line - CONTEXT + offset)));
+  const row = (number) => el("div", {class: ran.has(number) ? "line ran" : "line", "data-line": number}, lines[number - 1]);
+  const rows = [];
+  let skipped = [];
+  for (let number = 1; number <= lines.length; number++) {
+    if (near.has(number)) {
+      rows.push(...folded(skipped, row), row(number));
+      skipped = [];
+    } else {
+      skipped.push(number);
+    }
+  }
+  return el("div", {class: "file"}, el("h4", {}, name), ...rows, ...folded(skipped, row));
+}
+
+function folded(numbers, row) {
+  if (numbers.length < SHORTEST_FOLD) return numbers.map(row);
+  const fold = el("button", {type: "button", class: "fold", onclick: () => fold.replaceWith(...numbers.map(row))},
+    `⋯ lines ${numbers[0]} to ${numbers.at(-1)}`);
+  return [fold];
+}
