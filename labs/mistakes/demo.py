@@ -53,7 +53,7 @@ def run(opens: bool) -> int:
         raise BadUsage(f"this test should have failed. `{command()} doctor` checks this machine")
 
     _heading("4. The tests of 2015 have passed. Ours has found a stale read, and the report draws it")
-    show_command.show(str(runs_folder() / "latest"), opens, course, partial(recording.record, course=course))
+    show_command.show(str(runs_folder() / "latest"), opens, record=partial(recording.record, course=inherited_course()))
     click.echo(f"The same test in real processes: {command()} test {OUR_TEST} {shlex.join(submission)}")
     return EXIT_PASSED
 
