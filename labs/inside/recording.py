@@ -32,6 +32,7 @@ from labs.support import explanation_errors
 from labs.support.exit_status import BadUsage, interruptible
 from labs.support.text import printable
 from labs.traces import deferred, events, inside_record
+from labs.traces.deferred import DeferredTrace
 from labs.traces.field_names import named_run
 from labs.traces.inside_record import InsideRecord
 
@@ -86,8 +87,8 @@ class _Recorder:
     def __init__(self, course: Course) -> None:
         self._repeater = Repeater(course)
         self._worker = ChildProcess("labs.inside.worker")
-        self._imports: tuple[str, list[str]] | None = None
-        """The course and the module path with which the worker has imported code."""
+        self._imports: tuple[str, str, Path] | None = None
+        """The course, the submission and the lab whose code the worker has imported."""
 
     def stop(self) -> None:
         self._worker.stop()
@@ -98,6 +99,7 @@ class _Recorder:
         try:
             saved = read_own(folder)
             command = saved.replay
+            self._start_worker(saved)
             views = self._views(self._repeater.prepare(folder, saved), progress)
         except (BadUsage, BuildFailed, NotBuilt, OSError, events.UnreadableTrace) as reason:
             views = _without_views(reason, command)
@@ -109,7 +111,6 @@ class _Recorder:
 
     def _views(self, run: Repetition, progress: Callable[[float], object]) -> InsideRecord:
         course = self._repeater.course_of(run.saved)
-        self._start_worker(run)
         header, trace = events.read(run.folder / events.FILE)
         story = story_of(header, trace, course)
         if not story.lines:
@@ -126,10 +127,13 @@ class _Recorder:
                 return replace(result.record, note=note)
         raise BadUsage(ANOTHER_RUN)
 
-    def _start_worker(self, run: Repetition) -> None:
-        if self._imports != (run.saved.course, run.job.path):
+    def _start_worker(self, saved: DeferredTrace) -> None:
+        """Start the worker early, so that it loads the simulation while this process finds the test."""
+        imports = saved.course, saved.submission, Path(saved.test).parent
+        if imports != self._imports:
             self._worker.stop()
-        self._imports = run.saved.course, run.job.path
+        self._imports = imports
+        self._repeater.course_of(saved)  # the worker inherits it
         self._worker.start()
 
     def _ask(self, request: LookRequest, on_time: Callable[[float], object]) -> LookResult:

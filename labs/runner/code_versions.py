@@ -27,9 +27,8 @@ class CodeVersions:
         key = test.suite, test.file
         if key not in self._versions:
             tests = helper_imports.needed_by([test.file], [test.file.parent]) if test.is_own() else [test.file]
-            self._versions[key] = self._hash(
-                [*self.sources_of(test.suite).values(), *tests, root() / HANDOUT_CHECKSUMS]
-            )
+            sources = self.sources_of(test.suite).values()
+            self._versions[key] = self._hash([*sources, *tests, root() / HANDOUT_CHECKSUMS])
         return self._versions[key]
 
     def sources_of(self, suite: Suite) -> dict[Path, Path]:

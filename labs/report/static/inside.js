@@ -39,28 +39,16 @@ export class Inside {
     this.tabs.replaceChildren(el("h3", {}, "Inside"), ...this.processes.map((each) =>
       el("button", {type: "button", "aria-pressed": String(each === process), onclick: () => this._choose(each)}, each.name)),
     el("span", {class: "keys"}, "↑ ↓ rows, ← → servers"));
-    this.steps.replaceChildren(...process.steps.map((step) => this._step(step)));
     this._narrow(null);
-    this.steps.scrollTop = this.steps.querySelector(".own")?.offsetTop ?? 0;
   }
 
-  _step(step) {
-    const time = step.began === step.ended ? seconds(step.began) : `${seconds(step.began)} to ${seconds(step.ended)}`;
-    const heading = el("button", {type: "button", title: "show the lines and the variables of this step alone",
-      onclick: () => this._narrow(step === this.step ? null : step)}, el("span", {class: "time"}, time), " ", step.label);
-    const changes = step.changes.map(([path, old, now]) => el("div", {class: "change"}, el("b", {}, path), ": ", el("del", {}, old), " → ", el("ins", {}, now)));
-    const notes = step.notes.length || changes.length ? step.notes : ["No variable changed."];
-    return el("div", {class: step.is_own ? "step own" : "step"}, heading,
-      ...step.prints.map((line) => el("div", {class: "printed"}, line)), ...changes, ...notes.map(note));
-  }
-
-  /** Shows the lines and the variables of one step. With null, shows those of the row's own steps, if it has any. */
+  /** Shows one step alone. With null, shows the row's own steps, or all steps if it has none. */
   _narrow(step) {
     const {steps, name} = this.process, own = steps.filter((each) => each.is_own);
     const shown = step ? [step] : own.length ? own : steps;
-    this.step = step;
-    steps.forEach((each, place) => this.steps.children[place].firstChild.setAttribute("aria-pressed", shown.includes(each)));
     this._showCode(shown.flatMap((each) => each.lines));
+    this.steps.replaceChildren(...steps.map((each) => stepElement(each, shown.includes(each), () => this._narrow(each === step ? null : each))));
+    this.steps.scrollTop = step ? this.steps.children[steps.indexOf(step)].offsetTop : 0;
     const {state} = step ?? this.process, changed = shown.flatMap((each) => each.changes.map(([path]) => path));
     this.state.replaceChildren(el("h4", {}, `Variables of ${name} after this ${step ? "step" : "row"}`),
       ...[this.process.note].filter(Boolean).map(note), ...(typeof state === "string" ? [note(state)] : this.tree.rows(state, changed)));
@@ -72,6 +60,22 @@ export class Inside {
     const first = this.code.querySelector(`[data-line="${places[0]?.[1]}"]`);
     this.code.scrollTop = first ? first.offsetTop - 3 * first.offsetHeight : 0;
   }
+}
+
+/** A step that is shown lists its prints and changes. Another one only names them. */
+function stepElement(step, isShown, onclick) {
+  const time = step.began === step.ended ? seconds(step.began) : `${seconds(step.began)} to ${seconds(step.ended)}`;
+  const heading = el("button", {type: "button", "aria-pressed": String(isShown), title: "show this step alone", onclick},
+    el("span", {class: "time"}, time), " ", step.label, isShown ? "" : el("span", {class: "summary"}, summaryOf(step)));
+  if (!isShown) return el("div", {class: "step"}, heading);
+  const changes = step.changes.map(([path, old, now]) => el("div", {class: "change"}, el("b", {}, path), ": ", el("del", {}, old), " → ", el("ins", {}, now)));
+  const notes = step.notes.length || changes.length ? step.notes : ["No variable changed."];
+  return el("div", {class: "step"}, heading, ...step.prints.map((line) => el("div", {class: "printed"}, line)), ...changes, ...notes.map(note));
+}
+
+function summaryOf({changes, prints}) {
+  const names = [...new Set(changes.map(([path]) => path.split("[")[0]))];
+  return (prints.length ? ", prints" : "") + (names.length ? `, changes ${names.join(", ")}` : "");
 }
 
 const note = (text) => el("p", {class: "none"}, text);

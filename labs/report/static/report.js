@@ -41,7 +41,9 @@ function fill(view, diagram, {header, columns, table, story}, record) {
   diagram.options.onSelect = (event) => event >= 0 && timeline && moveTo(event);
   diagram.options.onFailure = () => show(trace.failure);
   sequence?.show(trace.failure);
-  if (inside) addEventListener("keydown", (event) => view.hidden || onArrowKey(event, sequence, inside));
+  if (!inside) return;
+  figure.scrollTop = figure.scrollHeight;  // to the current row, which is the last
+  addEventListener("keydown", (event) => view.hidden || onArrowKey(event, sequence, inside));
 }
 
 /** Up and down choose a row, left and right a process. The controls below the first screen keep their own keys. */

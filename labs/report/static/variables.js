@@ -2,11 +2,14 @@
 
 import {el} from "./dom.js";
 
+/** A variable that is an object with a longer text than this is unfolded at first. */
+const LONGEST_FOLDED = 40;
+
 export class VariableTree {
   constructor(values) {
     this.values = values;
-    /** The paths that the reader has unfolded. They stay so in other rows and on other servers. */
-    this.open = new Set();
+    /** Whether the reader has unfolded or folded a path. It stays so in other rows and on other servers. */
+    this.chosen = new Map();
   }
 
   /** Returns the rows for the parts of a value. `changed` has the paths to mark. */
@@ -22,17 +25,14 @@ export class VariableTree {
 
   _row(name, part, path, changed) {
     const isChanged = changed.some((each) => each.startsWith(path) && [undefined, ".", "["].includes(each[path.length]));
-    const [summary, , size, keys] = typeof part === "string" ? [part, "", 0, []] : this.values[part];
-    const text = [el("b", {class: isChanged && "changed"}, name), " = ", summary];
+    const [summary, kind, size, keys] = typeof part === "string" ? [part, "", 0, []] : this.values[part];
+    const text = [el("b", {class: isChanged && "changed"}, name), " = ", el("span", {}, summary)];
     if (!keys.length && !size) return el("div", {class: "variable"}, ...text);
-    const details = el("details", {class: "variable", open: this.open.has(path)}, el("summary", {}, ...text));
-    const unfold = () => {
-      if (details.open) this.open.add(path);
-      else this.open.delete(path);
-      if (details.open && details.children.length === 1) details.append(...this.rows(part, changed, path));
-    };
-    details.addEventListener("toggle", unfold);
-    unfold();
+    const open = this.chosen.get(path) ?? (kind === "record" && path === name && summary.length > LONGEST_FOLDED);
+    const details = el("details", {class: "variable", open}, el("summary", {onclick: () => this.chosen.set(path, !details.open)}, ...text));
+    const fill = () => details.open && details.children.length === 1 && details.append(...this.rows(part, changed, path));
+    details.addEventListener("toggle", fill);
+    fill();
     return details;
   }
 }
