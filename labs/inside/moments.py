@@ -115,7 +115,7 @@ class _Run:
         kept = {*times[: MAX_INSTANTS // 2], *times[-MAX_INSTANTS // 2 :]}
         changes = [event.kind for event in self._lives[name] if event.t <= times[-1]]
         is_dead = bool(changes) and changes[-1] != "start"
-        return Part(name, sorted((each for each in moments if each.time in kept), key=lambda each: each.time), is_dead)
+        return Part(name, [moment for moment in moments if moment.time in kept], is_dead)
 
 
 def _moments_of(event: Event) -> Iterator[tuple[str, Moment]]:

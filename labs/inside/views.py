@@ -70,10 +70,12 @@ class _Builder:
         """Return the row's own turns, the time between them, and the time since the process's previous row."""
         segments = self._segments.get(part.name, [])
         own = _own_turns(part.moments, segments)
-        until = part.moments[-1].time + SAME_TIME
+        until = max(moment.time for moment in part.moments) + SAME_TIME
         end = max(own) + 1 if own else sum(segment.ended <= until for segment in segments)
         first = min(own, default=end)
         since = max((at + 1 for at in self._told[part.name] if at < first), default=0)
+        if not own and end:  # if it has not run since its previous row, show where it has stopped
+            since = min(since, end - 1)
         steps = [self._step("earlier", False, segments, since, first)] if since < first else []
         for turn, group in groupby(range(first, end), lambda at: at if at in own else None):
             indexes = list(group)

@@ -7,7 +7,7 @@ from functools import partial
 import pytest
 
 from labs.course import inherited_course
-from labs.debugger import deferred_traces
+from labs.debugger import deferred_traces, repetitions
 from labs.report.collect_results import gather
 from labs.scoring.results import ATTEMPTS_FILE, failures_in_order, read_attempts
 from labs.support.exit_status import BadUsage
@@ -113,10 +113,10 @@ def test_lab_trace_lists_all_failures_and_records_the_named_one(lab, run):
 def test_changed_code_is_not_traced_until_the_change_is_undone(lab, run, tmp_path):
     folders = deferred.folders_in(run)
     write_server(tmp_path, "# a change")
-    assert deferred_traces.CODE_CHANGED in lab("show", "run", status=0).stderr
+    assert repetitions.CODE_CHANGED in lab("show", "run", status=0).stderr
     for command in "show", "trace":
         line = commands.refused(command, folders[0], folder=tmp_path)
-        assert deferred_traces.CODE_CHANGED in line
+        assert repetitions.CODE_CHANGED in line
         assert folders[0].parent.name in line.partition("lab test")[2]
     assert deferred.folders_in(run) == folders
     write_server(tmp_path)
@@ -139,7 +139,7 @@ def test_all_failures_are_checked_while_they_do_not_repeat(lab, tmp_path):
 @pytest.mark.parametrize(
     ("change", "reason"),
     [
-        ({"harness": "/home/somebody/labs"}, deferred_traces.NOT_YOURS),
+        ({"harness": "/home/somebody/labs"}, repetitions.NOT_YOURS),
         ({"submission": "/no/such/folder"}, "is gone"),
         ({"seed": "one"}, "cannot be read"),
     ],
