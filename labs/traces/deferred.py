@@ -28,7 +28,7 @@ class DeferredTrace(msgspec.Struct):
     test: str
     """The id of the test."""
     rank: int
-    """The test's place in the order in which students should pass the tests of its run."""
+    """The test's place in the order in which students should pass the tests of its run. 0 if it had a trace."""
     seed: int
     episode: str
     patience: float
@@ -58,7 +58,7 @@ def is_deferred(folder: Path) -> bool:
 def folders_in(place: Path, with_recorded: bool = False) -> list[Path]:
     """Return the folders with a deferred trace in `place`, which is any folder, or the path that a trace will have.
 
-    `with_recorded` adds the folders whose trace was deferred, but has been recorded since.
+    `with_recorded` adds the folders of the simulated failures that have their trace.
     """
     if place.name == events.FILE:
         return [place.parent.resolve()] if is_deferred(place.parent) else []

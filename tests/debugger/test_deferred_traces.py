@@ -153,7 +153,8 @@ def test_a_run_that_cannot_be_repeated_is_refused(run, change, reason):
 
 
 def test_no_more_is_recorded_than_a_report_holds_however_often_it_is_shown(run, monkeypatch):
-    monkeypatch.setattr(deferred_traces, "MAX_TOTAL_STEPS", 1)
+    steps = sum(deferred.DeferredTrace.read(trace.parent).steps for trace in run.rglob(events.FILE))
+    monkeypatch.setattr(deferred_traces, "MAX_TOTAL_STEPS", steps + 1)
     for _ in range(2):
         deferred_traces.record(run, inherited_course())
         assert traced(run)[:2] == [True, True]
