@@ -15,14 +15,14 @@ from msgspec.structs import replace
 
 from labs.catalogue.graded_item import GradedItem
 from labs.catalogue.selection import select_one
-from labs.debugger.fault_descriptions import faults_of_run
 from labs.cluster.outcome import Outcome
+from labs.debugger.fault_descriptions import faults_of_run
 from labs.debugger.fault_search import FaultSearch
 from labs.debugger.program_shrinking import shrink_program
 from labs.debugger.schedule_files import Schedule, job_of, run
 from labs.debugger.shrinking_state import Budget
 from labs.runner import repeat_commands
-from labs.runner.failure_artifacts import header_of_simulation, save_artifacts
+from labs.runner.failure_artifacts import header_of_simulation, save_artifacts, save_how_to_repeat
 from labs.runner.failures import failure_of
 from labs.runner.options import TestOptions
 from labs.scoring.results import Failure
@@ -77,7 +77,7 @@ def _replace_run(
             return None
         new_folder = Path(scratch, str(seed))
         save_artifacts(item, outcome, new_folder)
-        _note_how_to_repeat(failure, outcome, new_folder)
+        _save_how_to_repeat(item, outcome, options, folder, new_folder)
         folder.rename(Path(scratch, "original"))
         new_folder.rename(folder)
     return failure_of(item, replace(outcome, folder=failure.folder), options)
@@ -119,16 +119,14 @@ def _save(
     simplest = failure_of(item, replace(outcome, folder=str(folder)), options)
     save_artifacts(item, outcome, folder, faults_of_run(outcome, search.needed, trace))
     Schedule.of(item, job.patience, simplest.message, outcome).write(folder / SCHEDULE_FILE)
-    _note_how_to_repeat(failure, outcome, folder)
+    _save_how_to_repeat(item, outcome, options, Path(failure.folder), folder)
     return simplest
 
 
-def _note_how_to_repeat(original: Failure, outcome: Outcome, folder: Path) -> None:
-    """Let `lab show` repeat the simpler run in `folder`, with the same code as the `original` run."""
+def _save_how_to_repeat(item: GradedItem, outcome: Outcome, options: TestOptions, original: Path, folder: Path) -> None:
+    """The simpler run in `folder` has the code of the `original` one."""
     with suppress(FileNotFoundError):
-        saved = DeferredTrace.read(Path(original.folder))
-        ending = {"signature": outcome.finding.signature, "steps": outcome.sim.steps, "busy": outcome.sim.busy}
-        replace(saved, episode=outcome.episode or saved.episode, **ending).write(folder)
+        save_how_to_repeat(item, outcome, options, DeferredTrace.read(original).code, folder)
 
 
 def _has_whole_trace(failure: Failure) -> bool:

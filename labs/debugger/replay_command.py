@@ -6,9 +6,11 @@ from typing import Final
 from rich.console import Console
 
 from labs.course import Course
+from labs.debugger.auto_shrink import SCHEDULE_FILE
 from labs.debugger.schedule_files import CHANGED_RUN_NOTE, Schedule, describe_counts, listing
 from labs.runner import repeat_commands
-from labs.runner.failure_artifacts import save_artifacts
+from labs.runner.code_versions import CodeVersions
+from labs.runner.failure_artifacts import save_artifacts, save_how_to_repeat
 from labs.runner.failures import failure_of
 from labs.runner.options import TestOptions
 from labs.support.exit_status import EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_PASSED, BadUsage
@@ -32,6 +34,8 @@ def replay(course: Course, file: Path, submission: Path | None = None, out: Path
     item = schedule.item(course)
     if out is not None and out.exists() and (not out.is_dir() or not is_empty(out)):
         raise BadUsage(f"--out {out} is not empty. Choose a new or empty folder")
+    options = TestOptions(course=course, submission=submission, patience=schedule.patience)
+    code = CodeVersions(course, submission).of(item)
     outcome = schedule.replay(course, submission, out)
     console = Console(highlight=False, markup=False, soft_wrap=True)
     console.print(f"{item.suite.name}: {item.grade.title}")
@@ -47,14 +51,17 @@ def replay(course: Course, file: Path, submission: Path | None = None, out: Path
         console.print(go_warning)
     failure = failure_of(item, outcome)
     if out is not None:
-        save_artifacts(item, outcome, out / str(schedule.seed))
+        folder = out / str(schedule.seed)
+        save_artifacts(item, outcome, folder)
+        if outcome.status == "failed":
+            schedule.write(folder / SCHEDULE_FILE)
+            save_how_to_repeat(item, outcome, options, code, folder)
     if outcome.status == "passed":
         if schedule.failure:
             console.print(f"It passes. When it was saved, it failed:\n{schedule.failure}")
         else:
             console.print("It passes. It also passed when it was saved.")
         if schedule.failure and outcome.sim.digest != schedule.digest:
-            options = TestOptions(course=course, submission=submission, patience=schedule.patience)
             console.print("\nChanged code can take another path, and still be wrong. To look for another failure:")
             console.print(f"search  {repeat_commands.search(item, options)}")
         return EXIT_PASSED

@@ -1,6 +1,5 @@
 """Run a test in a worker process, for `session.py`."""
 
-import selectors
 from collections.abc import Callable, Iterator, Sequence
 from types import TracebackType
 from typing import TypeVar
@@ -21,8 +20,7 @@ from labs.debugger.worker_protocol import (
     WorkerReply,
 )
 from labs.simulation.job import SimJob
-from labs.simulation.worker_pool import WALL_CLOCK_TIMEOUT, ChildProcess
-from labs.support import awake_clock
+from labs.simulation.worker_pool import ChildProcess, NoAnswer
 
 A = TypeVar("A", RecordedRun, RunSnapshot, FoundChanges)
 
@@ -88,15 +86,7 @@ class DebugWorkerClient:
     def _replies(self) -> Iterator[WorkerReply]:
         """Yield the worker's replies. Each has its own time limit, so a search may go on while it makes progress."""
         while True:
-            yield from map(self._decoder.decode, self._read_lines())
-
-    def _read_lines(self) -> list[bytes]:
-        with selectors.DefaultSelector() as selector:
-            selector.register(self._child, selectors.EVENT_READ)
-            for timeout in awake_clock.timeouts(WALL_CLOCK_TIMEOUT):
-                lines = self._child.read() if selector.select(timeout) else []
-                if lines is None:
-                    raise CommandRefused(self._child.describe_exit())
-                if lines:
-                    return lines
-        raise CommandRefused(f"the run was stopped because it took more than {WALL_CLOCK_TIMEOUT:g} s of real time")
+            try:
+                yield from map(self._decoder.decode, self._child.wait_for_lines())
+            except NoAnswer as reason:
+                raise CommandRefused(str(reason)) from None

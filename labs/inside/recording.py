@@ -25,7 +25,7 @@ from labs.runner.built_programs import simulated_program
 from labs.runner.code_versions import CodeVersions
 from labs.runner.options import TestOptions
 from labs.screen.animation import animated
-from labs.simulation.worker_pool import ChildProcess
+from labs.simulation.worker_pool import ChildProcess, NoAnswer
 from labs.story.build_story import story_of
 from labs.story.failure_focus import verdict_in
 from labs.support import explanation_errors
@@ -139,13 +139,15 @@ class _Recorder:
     def _ask(self, request: LookRequest, on_time: Callable[[float], object]) -> LookResult:
         """Raises `BadUsage` if the worker ends or does not answer."""
         self._worker.send(request)
-        while lines := self._worker.wait_for_lines():
-            answer = msgspec.json.decode(lines[-1], type=Progress | LookResult)
-            if isinstance(answer, LookResult):
-                return answer
-            on_time(answer.time)
-        self._worker.stop()
-        raise BadUsage("the repetition did not come to its end")
+        try:
+            while True:
+                answer = msgspec.json.decode(self._worker.wait_for_lines()[-1], type=Progress | LookResult)
+                if isinstance(answer, LookResult):
+                    return answer
+                on_time(answer.time)
+        except NoAnswer as reason:
+            self._worker.stop()
+            raise BadUsage(f"the repetition did not come to its end: {reason}".splitlines()[0]) from None
 
 
 def _without_views(reason: object, command: str) -> InsideRecord:

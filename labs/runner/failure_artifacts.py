@@ -1,5 +1,6 @@
 """The files of a run: the header and the verdict of its trace, its logs and its history."""
 
+import os
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -8,8 +9,12 @@ from labs.cluster import hang_report
 from labs.cluster.outcome import Outcome
 from labs.go.hint_translation import translate_hint
 from labs.go.simulated_program import GoProgram
+from labs.runner import repeat_commands
 from labs.runner.failures import failure_of
+from labs.runner.options import TestOptions
+from labs.support.paths import root
 from labs.traces import events, saved_test_requests
+from labs.traces.deferred import DeferredTrace
 from labs.traces.events import Event, Header, RandomFault, RunVerdict
 from labs.traces.history import HISTORY_FILE, History
 
@@ -66,6 +71,28 @@ def save_artifacts(item: GradedItem, outcome: Outcome, folder: Path, faults: Ite
     if outcome.stuck:
         (folder / hang_report.FILE).write_text(outcome.stuck)
     save_history(outcome, folder)
+
+
+def save_how_to_repeat(
+    item: GradedItem, outcome: Outcome, options: TestOptions, code: str, folder: Path, rank: int = 0
+) -> None:
+    """Let `lab show` repeat a simulated failure. `code` is the version from `CodeVersions` before the run."""
+    item = item.for_episode(outcome.episode or item.episode)
+    DeferredTrace(
+        harness=str(root()),
+        course=str(options.course.file or ""),
+        submission=os.path.abspath(options.submission) if options.submission else "",
+        code=code,
+        test=item.id,
+        rank=rank,
+        seed=outcome.seed,
+        episode=item.episode,
+        patience=options.patience,
+        replay=repeat_commands.replay(item, options, "sim", outcome.seed),
+        signature=outcome.finding.signature,
+        steps=outcome.sim.steps,
+        busy=outcome.sim.busy,
+    ).write(folder)
 
 
 def save_history(outcome: Outcome, folder: Path) -> None:

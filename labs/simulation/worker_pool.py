@@ -191,6 +191,10 @@ class _FatalSeeds:
                 self.in_a_row = True
 
 
+class NoAnswer(Exception):
+    """A child process has ended, or has been silent for too long. The message says which."""
+
+
 class ChildProcess:
     """A child process that reads and writes lines. It is started when it is first needed."""
 
@@ -229,15 +233,17 @@ class ChildProcess:
         self._unread.append(rest)
         return lines
 
-    def wait_for_lines(self) -> list[bytes] | None:
-        """Like `read`, but wait for at least one line. Return [] if none comes within `WALL_CLOCK_TIMEOUT`."""
+    def wait_for_lines(self) -> list[bytes]:
+        """Like `read`, but wait for at least one line. Raises `NoAnswer`."""
         with selectors.DefaultSelector() as selector:
             selector.register(self, selectors.EVENT_READ)
             for timeout in awake_clock.timeouts(WALL_CLOCK_TIMEOUT):
                 lines = self.read() if selector.select(timeout) else []
-                if lines != []:
+                if lines is None:
+                    raise NoAnswer(self.describe_exit())
+                if lines:
                     return lines
-        return []
+        raise NoAnswer(f"the run was stopped because it took more than {WALL_CLOCK_TIMEOUT:g} s of real time")
 
     def describe_exit(self) -> str:
         """Return a message about the end of the process: its exit status and what it printed."""

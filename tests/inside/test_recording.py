@@ -164,6 +164,14 @@ def test_changed_code_is_not_shown_until_the_change_is_undone(lab, tmp_path):
     assert 'id="inside-' in (tmp_path / "run/report.html").read_text()
 
 
+def test_a_saved_run_that_is_replayed_into_a_folder_gets_its_views(lab, tmp_path):
+    lab("test", *TEST, status=1)
+    (schedule,) = (tmp_path / "run").rglob("run.json")
+    lab("replay", schedule, "--submission", "mine", "--out", "again", status=1)
+    assert not lab("show", "again", status=0).stderr
+    assert any(("view.viewnum", "1", "7") in step.changes for step in steps_of(record_in(tmp_path / "again")))
+
+
 def test_a_repetition_with_another_digest_gives_no_view(lab, tmp_path):
     write_server(tmp_path, "self.view = View(8 if sys.gettrace() else 7, self.view.primary, request.me)")
     lab("test", *TEST, status=1)

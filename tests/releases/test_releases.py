@@ -407,7 +407,7 @@ def test_a_deferred_trace_is_recorded_unless_the_code_has_changed(files_since_0_
 
     options = ("--submission", "programs/wrong", "--world", "sim", "--out", "today")
     lab("test", *FAILING_TESTS, *options, folder=files_since_0_8, status=1)
-    (new,) = files_since_0_8.glob("today/**/deferred.json")
+    (new,) = files_since_0_8.glob(f"today/**/{old.parents[1].name}/*/deferred.json")
     today = json.loads(new.read_text())
     old.write_text(json.dumps(saved | {key: today[key] for key in ("code", "signature", "steps")}))
     assert "pb-1, which is no longer primary" in output("trace", old.parent)
