@@ -62,6 +62,8 @@ def failing_run(folder: Path, example: Example) -> Path:
     command = [sys.executable, "-m", "labs", "test", example.suite, "-k", example.tests, "--world", "sim"]
     command += ["--submission", str(folder / "mine"), "--out", str(folder / "latest")]
     subprocess.run(command, cwd=ROOT, check=False, stdout=subprocess.DEVNULL)
+    show = [sys.executable, "-m", "labs", "show", str(folder / "latest"), "--no-open"]
+    subprocess.run(show, cwd=ROOT, check=True, stdout=subprocess.DEVNULL)
     report = folder / "latest" / "report.html"
     text = report.read_text()
     for path in (folder, folder.relative_to(ROOT)):  # the temporary folder means nothing to a reader

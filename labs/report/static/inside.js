@@ -46,7 +46,8 @@ export class Inside {
   _narrow(step) {
     const {steps, name} = this.process, own = steps.filter((each) => each.is_own);
     const shown = step ? [step] : own.length ? own : steps;
-    this._showCode(shown.flatMap((each) => each.lines));
+    const between = steps.slice(steps.indexOf(shown[0])).filter((each) => !step && !shown.includes(each));
+    this._showCode(shown.flatMap((each) => each.lines), between.flatMap((each) => each.lines));
     this.steps.replaceChildren(...steps.map((each) => stepElement(each, shown.includes(each), () => this._narrow(each === step ? null : each))));
     this.steps.scrollTop = step ? this.steps.children[steps.indexOf(step)].offsetTop : 0;
     const {state} = step ?? this.process, changed = shown.flatMap((each) => each.changes.map(([path]) => path));
@@ -54,8 +55,8 @@ export class Inside {
       ...[this.process.note].filter(Boolean).map(note), ...(typeof state === "string" ? [note(state)] : this.tree.rows(state, changed)));
   }
 
-  _showCode(places) {
-    const files = sources(this.record.files, places);
+  _showCode(places, meanwhile) {
+    const files = sources(this.record.files, places, meanwhile);
     this.code.replaceChildren(...(files.length ? files : [note(this.record.note || "No line of your files ran here.")]));
     const first = this.code.querySelector(`[data-line="${places[0]?.[1]}"]`);
     this.code.scrollTop = first ? first.offsetTop - 3 * first.offsetHeight : 0;
@@ -66,7 +67,7 @@ export class Inside {
 function stepElement(step, isShown, onclick) {
   const time = step.began === step.ended ? seconds(step.began) : `${seconds(step.began)} to ${seconds(step.ended)}`;
   const heading = el("button", {type: "button", "aria-pressed": String(isShown), title: "show this step alone", onclick},
-    el("span", {class: "time"}, time), " ", step.label, isShown ? "" : el("span", {class: "summary"}, summaryOf(step)));
+    el("span", {class: "time"}, time), " ", step.label, isShown ? "" : el("span", {class: "effects"}, summaryOf(step)));
   if (!isShown) return el("div", {class: "step"}, heading);
   const changes = step.changes.map(([path, old, now]) => el("div", {class: "change"}, el("b", {}, path), ": ", el("del", {}, old), " → ", el("ins", {}, now)));
   const notes = step.notes.length || changes.length ? step.notes : ["No variable changed."];

@@ -7,14 +7,19 @@ const CONTEXT = 2;
 /** A shorter stretch is not folded, because it often is the branch that was not taken. */
 const SHORTEST_FOLD = 5;
 
-/** Returns an element for each file. `places` has `[file, line]`, in the order in which the lines first ran. */
-export function sources(files, places) {
-  return [...Map.groupBy(places, ([file]) => file)].map(([file, own]) => listing(files[file], new Set(own.map(([, line]) => line))));
+/**
+ * Returns an element for each file in `places`, which has `[file, line]` in the order in which the lines first ran.
+ * The lines in `meanwhile` get another mark, so that they do not look skipped. They unfold nothing.
+ */
+export function sources(files, places, meanwhile) {
+  const linesIn = (all, file) => new Set(all.filter(([each]) => each === file).map(([, line]) => line));
+  return [...new Set(places.map(([file]) => file))].map((file) => listing(files[file], linesIn(places, file), linesIn(meanwhile, file)));
 }
 
-function listing({name, lines}, ran) {
+function listing({name, lines}, ran, meanwhile) {
   const near = new Set([...ran].flatMap((line) => Array.from({length: 2 * CONTEXT + 1}, (_, offset) => line - CONTEXT + offset)));
-  const row = (number) => el("div", {class: ran.has(number) ? "line ran" : "line", "data-line": number}, lines[number - 1]);
+  const look = (number) => (ran.has(number) ? "line ran" : meanwhile.has(number) ? "line meanwhile" : "line");
+  const row = (number) => el("div", {class: look(number), "data-line": number}, lines[number - 1]);
   const rows = [];
   let skipped = [];
   for (let number = 1; number <= lines.length; number++) {
@@ -25,7 +30,8 @@ function listing({name, lines}, ran) {
       skipped.push(number);
     }
   }
-  return el("div", {class: "file"}, el("h4", {}, name), ...rows, ...folded(skipped, row));
+  const legend = [el("span", {class: "ran"}, "ran"), meanwhile.size ? el("span", {class: "meanwhile"}, "ran meanwhile") : ""];
+  return el("div", {class: "file"}, el("h4", {}, name, ...legend), ...rows, ...folded(skipped, row));
 }
 
 function folded(numbers, row) {
