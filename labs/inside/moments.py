@@ -46,7 +46,7 @@ class Row(NamedTuple):
     key: str
     parts: list[Part]
     first: str
-    """The process to show first: the one that the row's first request reaches, or else its first process."""
+    """The process to show first: the first server that a request of the row reaches, or else its first process."""
 
 
 def rows_of(header: Header, events: Sequence[Event], lines: Sequence[Line]) -> list[Row]:
@@ -71,32 +71,35 @@ class _Run:
                 self._by_call[event.id].append(event)
             elif event.kind in ("start", "kill", "crash"):
                 self._lives[event.src].append(event)
+        self._servers = [name for name, (start, *_) in self._lives.items() if not start.text.endswith("clerk")]
 
     def row(self, line: Line) -> Row:
-        calls = self._first_and_last([*line.calls, *self._failing_calls(line)])
         moments: dict[str, list[Moment]] = {name: [] for name in line.names}
         receivers = []
-        for call in calls:
+        for call in self._first_and_last([*line.calls, *self._tries(line)]):
             for event in self._by_call[call]:
                 for name, moment in _moments_of(event):
                     moments.setdefault(name, []).append(moment)
-                if event.kind == "arrive":
+                if event.kind == "arrive" and event.dst in self._servers:
                     receivers.append(event.dst)
         if line.kind == "failure":
-            moments = {name: [] for name in self._servers()} | moments
+            moments = {name: [] for name in self._servers} | moments
         parts = [self._part(name, moments[name] or [self._moment_of(line)]) for name in self._lives if name in moments]
         known = [name for name in (*receivers, *line.names, *moments) if name in self._lives]
         return Row(key_of_row(line.event, line.calls, line.names), parts, known[0] if known else "")
 
-    def _servers(self) -> list[str]:
-        return [name for name, (start, *_) in self._lives.items() if not start.text.endswith("clerk")]
-
-    def _failing_calls(self, line: Line) -> list[int]:
-        """The last line stands for the call with the wrong answer, or for the tries of the operation that hangs."""
-        if line.kind != "failure":
-            return []
-        calls = [self._index.wrong_call] if self._index.wrong_call else self._index.failing_tries
-        return [call.request.id for call in calls]
+    def _tries(self, line: Line) -> list[int]:
+        """If a line is about the test's request to a clerk, return the calls that the clerk has made for it."""
+        index = self._index
+        if line.kind == "failure":
+            tries = [index.wrong_call] if index.wrong_call else index.failing_tries
+        elif self._events[line.event].kind == "call":
+            tries = index.tries(line.event)
+        elif line.src == HARNESS and line.calls and line.calls[0] in index.by_id:
+            tries = index.tries(index.by_id[line.calls[0]].sent_at)
+        else:
+            tries = []
+        return [call.request.id for call in tries]
 
     def _first_and_last(self, calls: Iterable[int]) -> list[int]:
         """Of the calls that repeat one method on one link, the first and the last stand for all."""

@@ -216,6 +216,16 @@ def test_the_source_of_a_lab_that_the_submission_only_builds_on_is_left_out(tmp_
     assert {file.name.partition("/")[0] for file in record.files} == {"lab3_shardkv"}
 
 
+def test_a_request_to_a_clerk_shows_the_server_that_the_clerk_calls(tmp_path):
+    shutil.copytree(ROOT / "lab3_shardkv", tmp_path / "mine/lab3_shardkv")
+    file = tmp_path / "mine/lab3_shardkv/shardmaster/core.py"
+    file.write_text(file.read_text() + "\n\ndef rebalance(shards, gids):\n    return list(shards)\n")
+    lab = partial(commands.lab, folder=tmp_path, DISPLAY="", WAYLAND_DISPLAY="")
+    record = recorded(lab, tmp_path, ["shardmaster::test_basic", *TEST[1:]])
+    assert all(row.first.startswith("sm-") for row in record.rows)
+    assert "return list(shards)" in [line for step in steps_of(record) if step.is_own for line in code_of(record, step)]
+
+
 @pytest.mark.needs("go")
 def test_the_page_shows_a_row_of_a_server_in_go(tmp_path, page):
     mine = shutil.copytree(ROOT / "tests/go/solution", tmp_path / "mine")

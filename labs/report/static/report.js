@@ -42,13 +42,14 @@ function fill(view, diagram, {header, columns, table, story}, record) {
   diagram.options.onFailure = () => show(trace.failure);
   sequence?.show(trace.failure);
   if (!inside) return;
-  figure.scrollTop = figure.scrollHeight;  // to the current row, which is the last
+  const column = view.querySelector(".outside");
+  column.scrollTop = figure.offsetTop + figure.offsetHeight - column.clientHeight;  // to the current row, which is the last
   addEventListener("keydown", (event) => view.hidden || onArrowKey(event, sequence, inside));
 }
 
-/** Up and down choose a row, left and right a process. The controls below the first screen keep their own keys. */
+/** Up and down choose a row, left and right a process. The table and the picture keep their own keys. */
 function onArrowKey(event, sequence, inside) {
-  const isOurs = event.target === document.body ? scrollY < innerHeight / 2 : event.target.closest(".window");
+  const isOurs = event.target === document.body ? scrollY < innerHeight / 2 : event.target.matches(".window :not(.servers *)");
   if (!isOurs || event.defaultPrevented || event.altKey || event.ctrlKey || event.metaKey || event.shiftKey) return;
   if (event.key === "ArrowUp" || event.key === "ArrowDown") sequence.move(event.key === "ArrowUp" ? -1 : 1);
   else if (event.key === "ArrowLeft" || event.key === "ArrowRight") inside.move(event.key === "ArrowLeft" ? -1 : 1);
