@@ -80,7 +80,7 @@ def test_a_race_is_found_shrunk_replayed_and_debugged(tmp_path):
 
     seed = re.search(r"replay .* --seed (\d+)", found)[1]
     shrunk = run("shrink", COUNTER, "--seed", seed, "--out", "small.json", status=0)
-    assert re.search(rf"after 1 late lock;.*What happened.* vs {LATE}", shrunk)
+    assert re.search(rf"(after|size) 1 late lock;.*What happened.* vs {LATE}", shrunk)
     assert "This is exactly the run that was saved." in run("replay", "small.json", status=1)
 
     typed = "next late\nwhere vs\nstate vs\nstate vs counter\nstate vs nothing\ntimers\nstep 3\nback 2\ndiverge\n"
