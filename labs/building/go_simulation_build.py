@@ -4,9 +4,10 @@ The first has no code of the submission. It fills Go's cache, which all submissi
 `kit/prepare`. If this build or the helper's check fails, then this version of Go does not fit. The second build makes
 the servers, after the helper has added hooks to the submission's loops and locks.
 
-Any added code can change a long run, even if it is never called. It moves the program's types, and Go's library has
-maps whose keys are the addresses of types. These maps then need a bucket more or less, so the garbage collector starts
-at another moment, and reorders the goroutines. That is why two parts of the program are optional:
+Any added code can reorder the goroutines of a long run, even if it is never called. It moves the program's types, and
+Go's library has maps whose keys are the addresses of types. These maps then need a bucket more or less, so the garbage
+collector starts at another moment. Hooks also change when a stack grows, and before Go 1.22 that draws random numbers.
+That is why two parts of the program are optional:
 
 * The hook that notes each line. Only `lab show` needs it, and compares the digest.
 * The reader of variables. It is left out to repeat a run that was saved before programs had it.
