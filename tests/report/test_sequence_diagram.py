@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Callable, Sequence
+from itertools import combinations
 from pathlib import Path
 from typing import Any, Final
 
@@ -173,6 +174,15 @@ def test_a_long_story_of_many_servers_fits_its_column(opened: Open) -> None:
     is_whole = "(parts) => parts.every((part) => part.scrollWidth <= part.clientWidth && part.offsetHeight < 20)"
     assert page.locator(".lanes b").evaluate_all(is_whole), "each name takes one line"
     assert page.locator(".one-line span + span").evaluate_all(is_whole), "each short outcome is visible"
+
+
+@pytest.mark.slow
+def test_long_names_of_lanes_do_not_overlap(opened: Open) -> None:
+    page = opened(*old_primary(), [message("last-reader", *(f"guest-1-1{number}" for number in range(8)))])
+    boxes = page.locator(".lanes b").evaluate_all("(names) => names.map((name) => name.getBoundingClientRect())")
+    assert len(boxes) == 9
+    for one, other in combinations(boxes, 2):
+        assert one["right"] <= other["left"] or one["bottom"] <= other["top"] or other["bottom"] <= one["top"]
 
 
 @pytest.mark.slow
