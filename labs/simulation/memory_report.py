@@ -6,14 +6,14 @@ inside another one, a few long strings, or tasks that never end. Each of these h
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
 from common.snapshot import Task
 from labs.cluster.waiting_tasks import solution_frames
 from labs.support.text import pluralize
-from labs.traces.variables import Value
+from labs.traces.variables import MAX_STRING_LENGTH, Value
 
 MAX_VARIABLES: Final = 5
 """The report names at most this many variables."""
@@ -55,49 +55,89 @@ class _Size:
         return text
 
 
-def largest_collections(server: str, variables: Value) -> list[str]:
-    """Return a heading, and a row for each of the largest variables. An inner collection follows if it is larger."""
-    sizes: dict[str, defaultdict[str, _Size]] = {}
-    for path, value in _outermost(variables, ""):
-        sizes[path] = defaultdict(_Size)
-        _measure(value, path, sizes[path][path], sizes[path], is_exact=True)
-    weights = Counter({path: sum(size.weight for size in inner.values()) for path, inner in sizes.items()})
-    rows = []
-    for path, _ in (+weights).most_common(MAX_VARIABLES):
-        largest = max(sizes[path], key=lambda inner: sizes[path][inner].weight)
-        rows += [f"  {each}: {sizes[path][each]}" for each in dict.fromkeys([path, largest])]
-    if not rows:
-        return [f"No variable of {server} has a collection with entries, or a long string."]
-    return [f"The largest collections of {server}:", *rows]
+class _Variable:
+    """A collection or a scalar that is not inside a collection, with the sizes of all that it contains."""
 
+    def __init__(self, path: str, value: Value) -> None:
+        self.paths = [path]
+        """Two objects often share a collection. Then it has one row for all its paths."""
+        self._value = value
+        self._sizes: defaultdict[str, _Size] = defaultdict(_Size)
+        self._measure(value, path, self._sizes[path], set(), is_exact=True)
 
-def _outermost(value: Value, path: str) -> list[tuple[str, Value]]:
-    """Return the collections and scalars that are not inside a collection, with their paths."""
-    if value.kind != "record":
-        return [(path, value)]
-    return [each for name, part in value.parts.items() for each in _outermost(part, value.path_of(path, name))]
+    @property
+    def weight(self) -> int:
+        return sum(size.weight for size in self._sizes.values())
 
+    def is_like(self, path: str, value: Value) -> bool:
+        """Whether another variable has the same name and an equal value."""
+        return path.rpartition(".")[2] == self.paths[0].rpartition(".")[2] and value == self._value
 
-def _measure(value: Value, path: str, size: _Size, sizes: defaultdict[str, _Size], is_exact: bool) -> None:
-    """Add a value to `sizes`. Its strings count for `size`, which belongs to the nearest collection around them."""
-    if value.kind == "scalar":
-        size.string_bytes += _string_bytes(value.text)
-        return
-    if value.kind != "record":
-        size = sizes[path]
+    def rows(self) -> list[str]:
+        """Return the variable's row. If its inner collections of one path are larger, add a row for these."""
+        own = self.paths[0]
+        largest = max(self._sizes, key=lambda path: self._sizes[path].weight)
+        rows = [f"  {' = '.join(self.paths)}: {self._sizes[own]}"]
+        return rows if largest == own else [*rows, f"  {largest}: {self._sizes[largest]}"]
+
+    def _measure(self, value: Value, path: str, size: _Size, counted: set[str], is_exact: bool) -> None:
+        """Add a value to the sizes. Its strings count for `size`, which belongs to the nearest collection around them.
+
+        `counted` has the long strings of the current entry. Equal ones count once: an instance's accepted value and its
+        decided value are usually one object.
+        """
+        if value.kind == "scalar":
+            size.string_bytes += _new_string_bytes(value.text, counted)
+        elif value.kind == "record":
+            size.has_all_strings &= value.is_whole
+            for name, part in value.parts.items():
+                self._measure(part, value.path_of(path, name), size, counted, is_exact)
+        else:
+            self._measure_collection(value, path, is_exact)
+
+    def _measure_collection(self, value: Value, path: str, is_exact: bool) -> None:
+        size = self._sizes[path]
         size.collections += 1
         size.entries += value.size
         size.is_exact &= is_exact
-    size.has_all_strings &= value.is_whole
-    for key, part in value.parts.items():
-        if value.kind == "map":
-            size.string_bytes += _string_bytes(key)
-        inner_path = value.path_of(path, key if value.kind == "record" else "*")
-        _measure(part, inner_path, size, sizes, is_exact and value.is_whole)
+        size.has_all_strings &= value.is_whole
+        for key, part in value.parts.items():
+            counted: set[str] = set()
+            size.string_bytes += _new_string_bytes(key, counted)
+            self._measure(part, value.path_of(path, "*"), size, counted, is_exact and value.is_whole)
 
 
-def _string_bytes(text: str) -> int:
-    return sum(map(int, _LONG_STRING.findall(text))) if "checksum" in text else 0
+def _new_string_bytes(text: str, counted: set[str]) -> int:
+    """Return the length of the long strings in a text that are not yet `counted`, and add them to that set."""
+    total = 0
+    for found in _LONG_STRING.finditer(text):
+        if found[0] not in counted and int(found[1]) > MAX_STRING_LENGTH:  # a few bytes can have a long text, too
+            counted.add(found[0])
+            total += int(found[1])
+    return total
+
+
+def largest_collections(server: str, state: Value) -> list[str]:
+    """Return a heading, and the rows of the largest variables."""
+    variables: list[_Variable] = []
+    for path, value in _outermost(state, ""):
+        if equal := next((each for each in variables if each.is_like(path, value)), None):
+            equal.paths.append(path)
+        elif (variable := _Variable(path, value)).weight:
+            variables.append(variable)
+    if not variables:
+        return [f"No field of {server} has a collection with entries, or a long string."]
+    largest = sorted(variables, key=lambda each: -each.weight)[:MAX_VARIABLES]
+    return [f"The largest collections in the fields of {server}:", *(row for each in largest for row in each.rows())]
+
+
+def _outermost(value: Value, path: str) -> Iterator[tuple[str, Value]]:
+    """Yield the collections and scalars that are not inside a collection, with their paths."""
+    if value.kind != "record":
+        yield path, value
+        return
+    for name, part in value.parts.items():
+        yield from _outermost(part, value.path_of(path, name))
 
 
 def many_tasks(server: str, tasks: Sequence[Task], language: str) -> list[str]:

@@ -111,11 +111,8 @@ def _full_summary(event: Event) -> str:
             return event.text or KINDS["untap"].verb
         case "verdict":
             body = event.body if isinstance(event.body, dict) else {}
-            parts = [
-                str(body.get("status", "")),
-                event.text.removesuffix(memory_sizes(event)).rstrip(),
-                body.get("where", ""),
-            ]
+            message = event.text.removesuffix(memory_sizes(event)).rstrip()
+            parts = [str(body.get("status", "")), message, body.get("where", "")]
             proof = ", ".join(f"o{number}" for number in body.get("proof", ()))
             if proof:
                 parts.append(f"shown by {proof}")

@@ -59,13 +59,23 @@ def test_sums_over_entries_that_were_not_read_are_lower_bounds():
     ]
 
 
+def test_shared_values_are_not_counted_twice():
+    value, store = "x" * 1000, Thing(values={"k": 1})
+    instances = [Thing(accepted=value, decided=value) for _ in range(2)]
+    assert rows(instances=instances, store=store, rsm=Thing(machine=store), other={"k": 1}) == [
+        "instances: 2 entries, with 2,000 bytes in long strings",
+        "store.values = rsm.machine.values: 1 entry",
+        "other: 1 entry",
+    ]
+
+
 def test_only_the_largest_variables_are_named():
     assert [row[0] for row in rows(**{name: [0] * size for size, name in enumerate("abcdefgh")})] == list("hgfed")
 
 
 def test_a_server_without_collections_is_said_to_have_none():
     assert largest_collections("a", Value("Server", "record", {"n": Value("1")})) == [
-        "No variable of a has a collection with entries, or a long string."
+        "No field of a has a collection with entries, or a long string."
     ]
 
 
@@ -84,7 +94,7 @@ async def leaks(cluster):
 def test_the_sizes_are_those_of_the_measured_server_at_the_check():
     check, sizes = play(leaks).message.split("\n\n")
     assert check.startswith("b uses")
-    assert sizes.splitlines()[:2] == ["The largest collections of b:", "  kept: a string of 50,000 bytes"]
+    assert sizes.splitlines()[:2] == ["The largest collections in the fields of b:", "  kept: a string of 50,000 bytes"]
 
 
 def test_reading_changes_neither_the_digest_nor_the_signature(monkeypatch):
@@ -137,4 +147,4 @@ def test_lab_trace_prints_the_sizes_below_the_verdict(recorded):
     _, trace = recorded
     verdict, *sizes = trace_command.line(trace[-1], 1, 1).splitlines()
     assert verdict.endswith("it must forget")
-    assert sizes[:2] == ["The largest collections of b:", "  kept: a string of 50,000 bytes"]
+    assert sizes[:2] == ["The largest collections in the fields of b:", "  kept: a string of 50,000 bytes"]
