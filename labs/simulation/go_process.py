@@ -400,7 +400,7 @@ class GoProcess(SimProcess):
     def _report_end(self, reason: str, goroutines: list[Task] | None = None) -> None:
         last_lines = log_warnings.without_warnings(self._last_lines).splitlines()[-MAX_TAIL_LINES:]
         report = f"{reason}{goroutine_stacks.format_top_frames(goroutines or [])}\n"
-        self.write(report)
+        self.write_report(report)
         self.exit_unexpectedly(reason.partition("\n")[0], "\n".join([*last_lines, report]))
 
     def _refuse(self, kind: str, name: str, stack: str) -> None:

@@ -133,7 +133,7 @@ class SimProcess:
         if not self.alive or isinstance(error, SimulationError):  # a `SimulationError` ends the whole run
             return
         text = user_traceback(error)
-        self.write(text)
+        self.write_report(text)
         self.exit_unexpectedly(encodable("".join(traceback.format_exception_only(error)).strip()), text)
 
     def exit_unexpectedly(self, reason: str, details: str) -> None:
@@ -168,6 +168,11 @@ class SimProcess:
             self._write(piece)
             if self.world.recorder is not None:
                 self.world.recorder.add_output(self.world.loop.now, self.name, piece)
+
+    def write_report(self, text: str) -> None:
+        """Add the report of a crash. It begins in a new line, even after a print without a newline."""
+        is_in_line = self.log and not self.log[-1].endswith("\n")
+        self.write(f"\n{text}" if is_in_line else text)
 
     def mark(self, text: str) -> None:
         """Add a line of the harness to the log."""

@@ -246,6 +246,15 @@ def test_an_exception_in_a_handler_stops_the_server_and_the_test() -> None:
     assert "KeyError: 'no such misdeed'" in outcome.logs["s-1"]
 
 
+def test_a_traceback_does_not_continue_a_print_without_a_newline() -> None:
+    async def scenario(cluster: SimCluster) -> None:
+        await cluster.start("echo", "s-1")
+        cluster.network.processes["s-1"].write("unfinished")
+        await cluster.call("s-1", Misbehave("no such misdeed"))
+
+    assert " unfinished\n" in play(scenario).logs["s-1"]
+
+
 def test_a_server_must_not_exit() -> None:
     async def scenario(cluster: SimCluster) -> None:
         await cluster.start("echo", "s-1")
