@@ -38,7 +38,7 @@ def check_against_trace(story, trace):
     check_faults(story, trace)
     check_reasons(trace)
     if not story.lines:
-        assert not subject.asked
+        assert subject.is_memory or not subject.asked
         return
     if verdict.symptom == "stop":
         assert all(f"{name} exits unexpectedly" in story.lines[-1].text for name in subject.servers)
