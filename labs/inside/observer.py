@@ -54,9 +54,9 @@ class Observer(RunContext):
         self, loop: SimLoop, header: Header, rows: Iterable[Row], lines: ExecutedLines, on_moment: Callable[[], object]
     ) -> None:
         """`on_moment` is called whenever a moment has passed."""
-        recorder = Recorder(header)
-        recorder.subscribe(self._on_event)
-        super().__init__(loop, recorder)
+        self._events = Recorder(header)
+        self._events.subscribe(self._on_event)
+        super().__init__(loop, self._events)
         loop.before_callback = self._before_callback
         moments = {(moment.time, part.name) for row in rows for part in row.parts for moment in part.moments}
         self._moments = deque(sorted(moments))
@@ -76,14 +76,18 @@ class Observer(RunContext):
         self._cluster = cluster
 
     def leave(self) -> None:
-        self._lines.follow(None)
+        self._after_callback()
         for name in list(self._open):
             self._cut(name)
         self._last_times = {}
 
-    def _before_callback(self, owner: SimProcess | None, is_timer: bool) -> None:
+    def _after_callback(self) -> None:
         self._lines.follow(None)
+        self._events.end_line()
         self._running = None
+
+    def _before_callback(self, owner: SimProcess | None, is_timer: bool) -> None:
+        self._after_callback()
         if is_timer:  # the loop takes a timer only when no other callback is ready, so all turns have ended
             self._cut_at_moments()
         now = self.loop.now

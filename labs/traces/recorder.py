@@ -64,7 +64,7 @@ class Recorder:
 
     def add(self, event: Event) -> None:
         """Add an event. Lines from a server's log may come late, after events with a later time."""
-        self._end_line()
+        self.end_line()
         for callback in self._subscribers:
             callback(event)
         if self.file is not None:
@@ -75,13 +75,14 @@ class Recorder:
     def add_output(self, time: float, server: str, piece: str) -> None:
         """Add a printed line, or a piece of one. A line without a newline ends before the next event."""
         if self._line is None or (self._line.t, self._line.src) != (time, server):
-            self._end_line()
+            self.end_line()
             self._line = Event(time, "log", server)
         self._line.text += piece
         if piece.endswith("\n"):
-            self._end_line()
+            self.end_line()
 
-    def _end_line(self) -> None:
+    def end_line(self) -> None:
+        """End the printed line that has no newline yet, if there is one."""
         line, self._line = self._line, None
         if line is not None:
             line.text = line.text.rstrip()
@@ -136,7 +137,7 @@ class Recorder:
 
     def close(self) -> None:
         """Write the remaining events, and finish the file. Nothing can be added afterwards."""
-        self._end_line()
+        self.end_line()
         self.flush()
         if self._out is None:
             return

@@ -43,7 +43,9 @@ class Counter:
         return self.total
 
     async def relay(self, request):
-        return await self.host.call("b", Add(request.amount), timeout=50)
+        total = await self.host.call("b", Add(request.amount), timeout=50)
+        print("no newline", end="")
+        return total
 
 
 @pytest.fixture(autouse=True)
@@ -99,6 +101,10 @@ def test_what_another_request_does_meanwhile_is_kept_apart(tmp_path):
     ]
     assert [step.label for step in view_of(quick, "b").steps] == ["gets Add from c", "replies to c"]
     assert [step.label for step in view_of(quick, "c").steps] == ["earlier", "sends Add to b", "gets b's reply to Add"]
+
+
+def test_a_print_without_a_newline_stays_in_its_step(tmp_path):
+    assert view_of(look(overlapping, tmp_path).rows[0], "a").steps[-1].prints == ["no newline"]
 
 
 def test_a_dead_server_shows_its_last_state_and_says_so(tmp_path):
