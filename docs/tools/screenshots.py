@@ -1,6 +1,7 @@
 """Take the screenshots of the report in `docs/pictures`: `python -m docs.tools.screenshots`. Needs Chromium.
 
 They show real failures: the script plants a mistake in a copy of a lab, runs its tests, and opens the report.
+Handouts get `docs/pictures`, so these show no code except that of the tutorial.
 """
 
 import subprocess
@@ -10,7 +11,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final, Literal, NamedTuple
 
-from playwright.sync_api import Browser, FloatRect, Page
+from playwright.sync_api import Browser, FloatRect, Page, ViewportSize
 
 from labs.course import mistakes
 from labs.mistakes import demo
@@ -20,45 +21,67 @@ ROOT: Final = Path(__file__).parents[2]
 FOLDER: Final = ROOT / "docs" / "pictures"
 LIMIT: Final = 300_000
 """The maximum size of a screenshot, in bytes."""
-WIDTH: Final = 1400
-README_WIDTH: Final = 880
-"""About the width of a README on the web, so that the text in its picture keeps its size."""
-HEIGHT: Final = 900
+WINDOW: Final[ViewportSize] = {"width": 1366, "height": 768}
+README_WINDOW: Final[ViewportSize] = {"width": 1160, "height": 690}
+"""Not much wider than a README on the web, so that the text in its picture can be read."""
 MARGIN: Final = 8
 
 
 class Example(NamedTuple):
-    """A mistake of the tables, and the tests that show it."""
+    """A mistake, and the tests that show it."""
 
     package: str
-    table: str
-    mistake: str
+    mistake: mistakes.Mistake
     suite: str
     tests: str
 
 
+def tabled(table: str, name: str) -> mistakes.Mistake:
+    """Return a mistake from a table in `tests/graded`."""
+    (mistake,) = (each for each in mistakes.load(ROOT / "tests/graded" / table) if each.name == name)
+    return mistake
+
+
 LAB1: Final = Example(
     "lab1_pbservice",
-    "tests/graded/lab1/mistakes/lab1.py",
-    "Gets do not ask the backup",
+    tabled("lab1/mistakes/lab1.py", "Gets do not ask the backup"),
     "pbservice",
     "old_primary_serves_no_gets or get_after_put or basic_fail",
 )
-DEMO: Final = LAB1._replace(mistake=demo.MISTAKE, tests=demo.OUR_TEST)
+DEMO: Final = LAB1._replace(mistake=tabled("lab1/mistakes/lab1.py", demo.MISTAKE), tests=demo.OUR_TEST)
+DEMO_LINE: Final = "has_writes and not await self.forward"
 LAB3: Final = Example(
     "lab3_shardkv",
-    "tests/graded/lab3/mistakes/shardkv.py",
-    "the duplicate table stays behind when a shard moves",
+    tabled("lab3/mistakes/shardkv.py", "the duplicate table stays behind when a shard moves"),
     "shardkv",
     "retry_where_the_shard_has_moved",
 )
 
 
+COUNTER: Final = Example(
+    "examples/counter/solution/counter",
+    mistakes.Mistake(
+        "",
+        "a repeated request counts again",
+        "",
+        (
+            mistakes.Edit(
+                "server.py",
+                "if request.number > newest:",
+                'print("Add", request.number, "after", newest)\nif request.number >= newest:',
+            ),
+        ),
+        (),
+    ),
+    "counter",
+    "a_lost_reply_counts_once",
+)
+
+
 def failing_run(folder: Path, example: Example) -> Path:
     """Run the tests of an example in the simulation, and return the report."""
-    (mistake,) = (each for each in mistakes.load(ROOT / example.table) if each.name == example.mistake)
     folder = Path(tempfile.mkdtemp(dir=folder))
-    mistakes.plant(mistake, ROOT / example.package, folder / "mine")
+    mistakes.plant(example.mistake, ROOT / example.package, folder / "mine")
     command = [sys.executable, "-m", "labs", "test", example.suite, "-k", example.tests, "--world", "sim"]
     command += ["--submission", str(folder / "mine"), "--out", str(folder / "latest")]
     subprocess.run(command, cwd=ROOT, check=False, stdout=subprocess.DEVNULL)
@@ -78,10 +101,10 @@ def picture(
     file: Path,
     part: Callable[[Page], FloatRect],
     scheme: Literal["light", "dark"],
-    width: int = WIDTH,
+    window: ViewportSize = WINDOW,
 ) -> None:
     """Open the report, and take a screenshot. `part` prepares the page, and returns the area to show."""
-    opened = browser.new_page(viewport={"width": width, "height": HEIGHT}, color_scheme=scheme)
+    opened = browser.new_page(viewport=window, color_scheme=scheme)
     opened.goto(file.as_uri())
     opened.evaluate("report.ready")
     target = FOLDER / name
@@ -114,23 +137,39 @@ def overview(opened: Page) -> FloatRect:
     return area(opened, "header", "#overview")
 
 
-def story(opened: Page) -> FloatRect:
-    """Show the headline, the story and the table of the failed test that docs/students/report.md explains."""
+def failure(opened: Page) -> None:
+    """Go to the failed test that docs/students/report.md explains."""
     if opened.is_visible("#overview"):
         opened.get_by_role("link", name="Old primary does not serve Gets (").click()
     wait_until(opened, lambda: opened.evaluate("report.diagram?.trace.length > 0"), "the picture of the failure")
-    return area(opened, "header", ".account")
+
+
+def story(opened: Page) -> FloatRect:
+    """Show the story and the table, without the code beside them."""
+    failure(opened)
+    column = opened.locator(".outside").filter(visible=True).bounding_box()
+    assert column
+    return {**area(opened, ".happened", ".servers"), "width": column["x"] + column["width"] + MARGIN}
+
+
+def inside(opened: Page) -> FloatRect:
+    """Show the inside of the server at the request whose reply is lost."""
+    failure(opened)
+    opened.locator(".story button", has_text="Add(").first.click()
+    return area(opened, "pre.message", ".account")
 
 
 def glance(opened: Page) -> FloatRect:
-    """Show only the failure's message and its story."""
-    story(opened)
-    return area(opened, "pre.message", ".story")
+    """Show the failure without the page's header, with the code at the demo's mistake."""
+    failure(opened)
+    mistake = opened.locator(".line.ran", has_text=DEMO_LINE).first
+    mistake.evaluate("(line) => { line.offsetParent.scrollTop = line.offsetTop - 7 * line.offsetHeight; }")
+    return area(opened, "pre.message", ".account")
 
 
 def timeline(opened: Page) -> FloatRect:
     """Show the whole run of this test."""
-    story(opened)
+    failure(opened)
     return area(opened, ".explore", ".picture")
 
 
@@ -145,11 +184,12 @@ def main() -> None:
         lab1, lab3 = failing_run(folder, LAB1), failing_run(folder, LAB3)
         with chromium() as browser:
             # The demo's picture lies outside of `pictures`, because handouts get that folder.
-            picture(browser, "../demo.png", failing_run(folder, DEMO), glance, "light", README_WIDTH)
+            picture(browser, "../demo.png", failing_run(folder, DEMO), glance, "light", README_WINDOW)
             picture(browser, "report-overview.png", lab1, overview, "light")
             picture(browser, "report-failure.png", lab1, story, "light")
+            picture(browser, "report-inside.png", failing_run(folder, COUNTER), inside, "light", README_WINDOW)
             picture(browser, "report-timeline.png", lab1, timeline, "light")
-            picture(browser, "report-lab3-dark.png", lab3, story, "dark")
+            picture(browser, "report-lab3-dark.png", lab3, story, "dark", {**WINDOW, "height": 1000})
 
 
 if __name__ == "__main__":

@@ -46,7 +46,7 @@ class Row(NamedTuple):
     key: str
     parts: list[Part]
     first: str
-    """The process to show first: the first server that a request of the row reaches, or else its first process."""
+    """The process to show first: the first server that the row's message reaches, or else its first process."""
 
 
 def rows_of(header: Header, events: Sequence[Event], lines: Sequence[Line]) -> list[Row]:
@@ -75,7 +75,7 @@ class _Run:
 
     def row(self, line: Line) -> Row:
         moments: dict[str, list[Moment]] = {name: [] for name in line.names}
-        receivers = []
+        receivers = list(line.dst) if line.kind == "reply" else []
         for call in self._first_and_last([*line.calls, *self._tries(line)]):
             for event in self._by_call[call]:
                 for name, moment in _moments_of(event):

@@ -239,7 +239,7 @@ def test_the_page_shows_a_row_of_a_server_in_go(tmp_path, page):
     page.locator(".story button", has_text="Ping").first.click()
     ran, skipped = (page.locator(lines).all_text_contents() for lines in (".line.ran", ".line:not(.ran)"))
     assert any("vs.view.Viewnum + 7" in line for line in ran)
-    assert "\t\tvs.acknowledged = true" in skipped
+    assert "        vs.acknowledged = true" in skipped
     assert "view.Viewnum: 0 → 7" in page.locator(".change").all_text_contents()
     assert page.inner_text(".printed").endswith('view 7: primary "pb-1", backup ""')
     assert "acknowledged = false" in page.inner_text(".variables")

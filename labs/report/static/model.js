@@ -39,6 +39,8 @@ const NAMED = 3;
 const LOGGED_ROLES = {primary: "leads", leader: "leads", backup: "follows"};
 /** Packed times are rounded to this many seconds. */
 const ROUNDING = 1e-6;
+/** The names of the rows of a story. */
+const LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
 export class Trace {
   constructor(header = {}) {
@@ -129,7 +131,7 @@ export class Trace {
       const calls = links.flatMap((same) => [same[0], same.at(-1)]), event = line.event >= 0 ? line.event : this.upTo(line.t);
       for (const call of calls) call.isTold = true;
       const last = line.fate === "held" ? event : Math.max(event, ...links.map(([first]) => lastEvent(first)));
-      return {...line, event, calls, last, letter: calls.length ? String.fromCharCode(65 + lettered++) : ""};
+      return {...line, event, calls, last, letter: calls.length ? LETTERS[lettered++ % LETTERS.length] : ""};
     })};
     // A reply can come after later lines. The table must not show their effects yet.
     this.story.lines.forEach((line, place, all) => {

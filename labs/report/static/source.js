@@ -19,7 +19,7 @@ export function sources(files, places, meanwhile) {
 function listing({name, lines}, ran, meanwhile) {
   const near = new Set([...ran].flatMap((line) => Array.from({length: 2 * CONTEXT + 1}, (_, offset) => line - CONTEXT + offset)));
   const look = (number) => (ran.has(number) ? "line ran" : meanwhile.has(number) ? "line meanwhile" : "line");
-  const row = (number) => el("div", {class: look(number), "data-line": number}, lines[number - 1]);
+  const row = (number) => lineElement(number, lines[number - 1].replaceAll("\t", "    "), look(number));
   const rows = [];
   let skipped = [];
   for (let number = 1; number <= lines.length; number++) {
@@ -32,6 +32,12 @@ function listing({name, lines}, ran, meanwhile) {
   }
   const legend = [el("span", {class: "ran"}, "ran"), meanwhile.size ? el("span", {class: "meanwhile"}, "ran meanwhile") : ""];
   return el("div", {class: "file"}, el("h4", {}, name, ...legend), ...rows, ...folded(skipped, row));
+}
+
+/** A line that ran wraps, and its rest is indented further than its beginning. Any other line is cut. */
+function lineElement(number, text, look) {
+  const indent = text.length - text.trimStart().length;
+  return el("div", {class: look, "data-line": number, title: text.trim(), style: `--indent: ${indent}ch`}, el("span", {}, text));
 }
 
 function folded(numbers, row) {
