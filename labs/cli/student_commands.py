@@ -98,7 +98,9 @@ def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int
 @click.argument("run", metavar="[RUN or FILE]", default="latest")
 @open_option
 def show(course: Course, run: str, opens: bool) -> int:
-    """Show a run in the browser: a picture of each failure, with your code and variables.
+    """Show a run in the browser, with a picture of each failure.
+
+    For a failure in the simulation, it also shows your code, variables and prints. Run it before you change your code.
 
     RUN is its folder, or its name in `runs`. Without one, show the latest run. FILE is a single trace.
     """
