@@ -2,15 +2,13 @@
 
 The first has no code of the submission. It fills Go's cache, which all submissions share, and makes the helper
 `kit/prepare`. If this build or the helper's check fails, then this version of Go does not fit. The second build makes
-the servers, after the helper has added hooks to the submission's loops and locks.
+the servers, after the helper has added hooks to the submission's loops, locks and lines.
 
 Any added code can reorder the goroutines of a long run, even if it is never called. It moves the program's types, and
 Go's library has maps whose keys are the addresses of types. These maps then need a bucket more or less, so the garbage
 collector starts at another moment. Hooks also change when a stack grows, and before Go 1.22 that draws random numbers.
-That is why two parts of the program are optional:
-
-* The hook that notes each line. Only `lab show` needs it, and compares the digest.
-* The reader of variables. It is left out to repeat a run that was saved before programs had it.
+So `lab test` and `lab show` use the same program, with the hooks for lines and the reader of variables. These two are
+left out only to repeat a run that was saved before programs had them.
 """
 
 import json
@@ -105,19 +103,18 @@ def build_for_simulation(
     command: SubmissionCommand,
     builds: Path | None = None,
     announce: ProgressCallback = ignore_progress,
-    with_lines: bool = False,
-    with_reader: bool = True,
+    is_inspectable: bool = True,
 ) -> GoProgram:
     """Build a submission for the Go kit, once for each version. Raises `BuildFailed` and `NotBuilt`.
 
-    `with_lines` makes the program note which of the user's lines run. `with_reader` lets it describe its variables.
+    A program that `is_inspectable` notes which of the user's lines run, and can describe its variables.
     """
     usual = Build.of(command, is_trusted=True)
     files = {name: file.content for name, file in usual.copy.files.items()}
     tools = toolchain(builds, announce, command.go_chosen_in(is_trusted=True))
     own = {name: text for name, text in files.items() if name.suffix == ".go" and name.parts[0] != "kit"}
-    files = go_submission.kit_for_simulation() | files | ({} if with_reader else _WITHOUT_READER)
-    numbered = _numbered_files(command, own) if with_lines else {}
+    files = go_submission.kit_for_simulation() | files | ({} if is_inspectable else _WITHOUT_READER)
+    numbered = _numbered_files(command, own) if is_inspectable else {}
     replaced = tools.library | _with_hooks(tools.helper, own, numbered)
     copy = _copy(files, replaced)
     words = (*_BUILD_COMMAND, "-o", SERVER_COMMAND[0], "./kit/main")
@@ -128,7 +125,7 @@ def build_for_simulation(
         # The hooks have moved the columns. A build without them raises the same errors at their true places.
         ensure_built(replace(build, copy=_copy(files, tools.library)), builds, ignore_progress)
         raise
-    return GoProgram(str(folder), tools.version, command.parameters(), with_reader, list(numbered.values()))
+    return GoProgram(str(folder), tools.version, command.parameters(), is_inspectable, list(numbered.values()))
 
 
 def _numbered_files(command: SubmissionCommand, files: Mapping[Path, bytes]) -> dict[Path, NumberedFile]:

@@ -60,8 +60,8 @@ class Schedule(msgspec.Struct):
     """The file that contains the test, if the user has written that test. Otherwise empty."""
     go: str = ""
     """The version of Go, if the servers are written in it."""
-    go_has_reader: bool = False
-    """Whether the servers in Go were built with the reader of variables, which earlier releases did not have."""
+    go_is_inspectable: bool = False
+    """Whether the servers in Go were built to show their lines and variables, as earlier releases did not."""
 
     @classmethod
     def of(cls, item: GradedItem, patience: float, failure: str, outcome: Outcome) -> "Schedule":
@@ -78,7 +78,7 @@ class Schedule(msgspec.Struct):
             episode=item.episode,
             file=str(item.file) if item.is_own() else "",
             go=outcome.sim.go,
-            go_has_reader=bool(outcome.sim.go),
+            go_is_inspectable=bool(outcome.sim.go),
         )
 
     def write(self, file: Path) -> None:
@@ -118,14 +118,14 @@ class Schedule(msgspec.Struct):
     def job(self, course: Course, submission: Path | None) -> SimJob:
         """Return the job that repeats this run, if it is given the choices. Raises `BadUsage`.
 
-        A long run in Go that an earlier release has saved may repeat only in a build without the reader of variables.
+        A long run in Go that an earlier release has saved may repeat only in a build that shows no lines or variables.
         """
         item = self.item(course)
         job = job_of(course, item, self.seed, submission, self.patience)
-        if job.go is None or self.go_has_reader or self.go != job.go.version or self._is_repeated_by(job):
+        if job.go is None or self.go_is_inspectable or self.go != job.go.version or self._is_repeated_by(job):
             return job
         options = TestOptions(course=course, submission=submission)
-        earlier = replace(job, go=simulated_program(options, item.suite.package, warn_once, with_reader=False))
+        earlier = replace(job, go=simulated_program(options, item.suite.package, warn_once, is_inspectable=False))
         return earlier if self._is_repeated_by(earlier) else job
 
     def _is_repeated_by(self, job: SimJob) -> bool:

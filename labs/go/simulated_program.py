@@ -28,10 +28,12 @@ class GoProgram(msgspec.Struct):
     """The version of Go, such as "go1.22.9 linux/amd64". A seed repeats a run only with the same version."""
     parameters: dict[str, Any] = {}
     """The values of `cluster.parameters` that follow from the skeleton with which the solution was written."""
-    has_reader: bool = True
-    """Whether the program can describe its variables."""
+    is_inspectable: bool = True
+    """Whether the program notes its lines, and can describe its variables."""
     numbered_files: list[NumberedFile] = []
-    """Only a build with lines has any. They are in the order of their offsets."""
+    """In the order of their offsets."""
+    shares_lines: bool = False
+    """Whether the processes note their lines where the harness can read them. That does not change the run."""
 
 
 def environment(seed: int, now: int = START_TIME_NS, lives: int = 0) -> dict[str, str]:

@@ -21,9 +21,7 @@ from labs.debugger.repetitions import CODE_CHANGED, Repeater, Repetition, read_o
 from labs.inside.moments import rows_of
 from labs.inside.worker import LookRequest, LookResult, Progress
 from labs.report.collect_results import gather
-from labs.runner.built_programs import simulated_program
 from labs.runner.code_versions import CodeVersions
-from labs.runner.options import TestOptions
 from labs.screen.animation import animated
 from labs.simulation.worker_pool import ChildProcess, NoAnswer
 from labs.story.build_story import story_of
@@ -42,7 +40,6 @@ STEPS_PER_FAILURE: Final = 2000
 """Each failure counts as this many more steps, for its story and its copies of the variables."""
 
 ANOTHER_RUN: Final = "the repetition was not the same run: a file has changed, or the seed does not decide everything"
-WITHOUT_LINES: Final = "The lines that ran are missing, because the build that notes them did not repeat this run."
 _STATUS: Final = "looking inside the servers{} (Ctrl-C skips this)"
 
 
@@ -120,12 +117,12 @@ class _Recorder:
         if CodeVersions(course, submission_of(run.saved)).of(run.test) != run.saved.code:  # it was saved just now
             raise BadUsage(CODE_CHANGED)
         rows = rows_of(header, named_run(trace, course), story.lines)
-        request = LookRequest(run.job, rows, sources, _names_by_path(files, run.job.path))
-        for variant, note in _variants(request, run, course):
-            result = self._ask(variant, lambda time: progress(min(1.0, time / (story.end or 1.0))))
-            if result.digest and result.digest == verdict_in(trace[-1]).digest:
-                return replace(result.record, note=note)
-        raise BadUsage(ANOTHER_RUN)
+        job = replace(run.job, go=run.job.go and replace(run.job.go, shares_lines=True))
+        request = LookRequest(job, rows, sources, _names_by_path(files, job.path))
+        result = self._ask(request, lambda time: progress(min(1.0, time / (story.end or 1.0))))
+        if not result.digest or result.digest != verdict_in(trace[-1]).digest:
+            raise BadUsage(ANOTHER_RUN)
+        return result.record
 
     def _start_worker(self, saved: DeferredTrace) -> None:
         """Start the worker early, so that it loads the simulation while this process finds the test."""
@@ -152,20 +149,6 @@ class _Recorder:
 
 def _without_views(reason: object, command: str) -> InsideRecord:
     return InsideRecord(f"The report cannot show the code and the variables, because {reason}.", command)
-
-
-def _variants(request: LookRequest, run: Repetition, course: Course) -> Iterator[tuple[LookRequest, str]]:
-    """Yield the ways to repeat a run, the best first, each with a sentence on what it lacks.
-
-    Only a second build of a Go program notes its lines, so that `lab test` pays nothing for them.
-    """
-    if run.job.go is None:
-        yield request, ""
-        return
-    options = TestOptions(course=course, submission=submission_of(run.saved))
-    with_lines = simulated_program(options, run.test.suite.package, str, with_lines=True)
-    yield replace(request, job=replace(run.job, go=with_lines)), ""
-    yield request, WITHOUT_LINES
 
 
 def _lines_of(file: Path) -> list[str]:

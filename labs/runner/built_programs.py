@@ -79,16 +79,13 @@ class ProgramCache:
 
 
 def simulated_program(
-    options: TestOptions, package: str, announce: ProgressCallback, with_lines: bool = False, with_reader: bool = True
+    options: TestOptions, package: str, announce: ProgressCallback, is_inspectable: bool = True
 ) -> GoProgram | None:
-    """Build a lab in Go for the simulation. Return None for other languages. Raises `BuildFailed` and `NotBuilt`.
-
-    The flags choose another program, in which a long run may differ. See `build_for_simulation`.
-    """
+    """Build a lab in Go for the simulation. Return None for other languages. Raises `BuildFailed` and `NotBuilt`."""
     command = _command(options, package)
     if command is None or not command.kit:
         return None
-    return build_for_simulation(command, options.builds, announce, with_lines, with_reader)
+    return build_for_simulation(command, options.builds, announce, is_inspectable)
 
 
 def _command(options: TestOptions, package: str) -> SubmissionCommand | None:

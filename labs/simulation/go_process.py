@@ -105,19 +105,23 @@ class GoProcess(SimProcess):
         settings = environment(self.host.random.getrandbits(64), self._now(), self.host.lives)
         try:
             shared = self._open_line_table()
-            words = [*go_build.SERVER_COMMAND, role, self.name, str(shared[0]) if shared else "", json.dumps(arguments)]
+            words = [*go_build.SERVER_COMMAND, role, self.name, self._table_argument(shared), json.dumps(arguments)]
             self._child = GoChild(words, self._program.folder, settings, shared)
         except OSError as error:
             self._halt(NotSimulated(f"this machine cannot start {self.name}: {error}"))
         self._exchange(self._find_loop() + self._links())
 
     def _open_line_table(self) -> list[int]:
-        """Return the descriptors that the process needs: that of its table, if the program notes its lines."""
-        if not self._program.numbered_files:
+        """Return the descriptors that the process needs: that of its table, if it shares its lines."""
+        if not self._program.shares_lines:
             return []
         with determinism_guard.suspended():
             self._line_table = LineTable(self._program.numbered_files)
         return [self._line_table.descriptor]
+
+    def _table_argument(self, shared: list[int]) -> str:
+        """Tell the process where to note its lines. The text always has one length, which could affect its heap."""
+        return f"{shared[0] if shared else -1:07}" if self._program.numbered_files else ""
 
     def end(self) -> None:
         self.stop_child()
@@ -212,7 +216,7 @@ class GoProcess(SimProcess):
     def lines_run(self) -> list[tuple[str, int]]:
         """Return the user's file and the number of each line that has run since the last call, in order of first runs.
 
-        This also works after a panic or an endless loop. The list is empty unless the program was built with lines.
+        This also works after a panic or an endless loop. The list is empty unless the program `shares_lines`.
         """
         return self._line_table.take() if self._line_table else []
 
@@ -220,7 +224,7 @@ class GoProcess(SimProcess):
         """Return a copy of the server's fields. This has no effect on the run. Raises `Unreadable`."""
         if not platforms.LINUX:
             raise Unreadable("reading the variables of Go needs Linux")
-        if not self._program.has_reader:
+        if not self._program.is_inspectable:
             raise Unreadable("an earlier release saved this run, and it repeats only in a build that cannot read them")
         if self._child is None:
             raise Unreadable("it is not running")

@@ -79,8 +79,6 @@ class InsideRecord(msgspec.Struct):
     problem: str = ""
     command: str = ""
     """The command that runs the test again, if that is the remedy for `problem`."""
-    note: str = ""
-    """A sentence on what is missing from all views."""
     rows: list[RowView] = []
     files: list[SourceFile] = []
     values: list[StoredValue] = []

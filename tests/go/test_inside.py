@@ -8,6 +8,7 @@ import shutil
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from common import platforms
 from common.protocol import Get, Ping
@@ -36,8 +37,8 @@ def program(go_version, simulation_builds):
 
 
 @pytest.fixture(scope="module")
-def program_with_lines(go_version, simulation_builds):
-    return build_for_simulation(commands(read_course(""), INSIDE)[PACKAGE], simulation_builds, with_lines=True)
+def program_with_lines(program):
+    return replace(program, shares_lines=True)
 
 
 def run(scenario, program):
@@ -200,27 +201,27 @@ def test_a_build_for_runs_of_earlier_releases_has_no_reader(program, simulation_
         with pytest.raises(Unreadable, match="an earlier release saved this run"):
             cluster.variables("vs")
 
-    earlier = build_for_simulation(commands(read_course(""), INSIDE)[PACKAGE], simulation_builds, with_reader=False)
+    earlier = build_for_simulation(commands(read_course(""), INSIDE)[PACKAGE], simulation_builds, is_inspectable=False)
     run(scenario, earlier)
-    for name in (b"internal/variables.Encode", b"internal/node.Watch", b"lockstep.answerWithVariables"):
+    for name in (b"internal/variables.Encode", b"kit/lines.", b"internal/node.Watch", b"lockstep.answerWithVariables"):
         assert [name in Path(each.folder, "lab-server").read_bytes() for each in (program, earlier)] == [True, False]
 
 
 @pytest.mark.parametrize(
-    ("is_recent", "digest", "has_reader"),
+    ("is_recent", "digest", "is_inspectable"),
     [(False, "without", False), (False, "with", True), (False, "of other code", True), (True, "without", True)],
 )
-def test_a_saved_run_loses_the_reader_only_if_it_needs_that_to_repeat(monkeypatch, is_recent, digest, has_reader):
-    def build(*_, with_reader=True):
-        return GoProgram("", "go1", has_reader=with_reader)
+def test_a_saved_run_loses_the_reader_only_if_it_needs_that_to_repeat(monkeypatch, is_recent, digest, is_inspectable):
+    def build(*_, is_inspectable=True):
+        return GoProgram("", "go1", is_inspectable=is_inspectable)
 
     def run(_worker, job, _choices):
-        return Outcome(1, "passed").with_sim(digest="with" if job.go.has_reader else "without")
+        return Outcome(1, "passed").with_sim(digest="with" if job.go.is_inspectable else "without")
 
     monkeypatch.setattr(schedule_files, "simulated_program", build)
     monkeypatch.setattr(schedule_files, "run", run)
-    saved = Schedule(VERSION, "paxos", "test_max", 1, 1.0, "", digest, [], go="go1", go_has_reader=is_recent)
-    assert saved.job(read_course(""), None).go.has_reader == has_reader
+    saved = Schedule(VERSION, "paxos", "test_max", 1, 1.0, "", digest, [], go="go1", go_is_inspectable=is_recent)
+    assert saved.job(read_course(""), None).go.is_inspectable == is_inspectable
 
 
 # --- lines -----------------------------------------------------------------------------------------------------------
@@ -269,7 +270,7 @@ def test_the_lines_of_a_panic_or_an_endless_loop_outlast_the_process(program_wit
     assert processes[-1].lines_run() == []
 
 
-def test_the_usual_build_has_no_lines_and_the_same_run(program, program_with_lines):
+def test_a_run_is_the_same_whether_or_not_its_lines_are_shared(program, program_with_lines):
     lines = []
 
     async def scenario(cluster):
@@ -287,5 +288,5 @@ def test_files_that_the_course_has_given_have_no_lines(go_version, simulation_bu
     given = {PACKAGE: given_files.GivenFiles(INSIDE, ("lines.go",))}
     folder = given_files.combined(given, tmp_path, [PACKAGE])
     command = commands(read_course(""), folder)[PACKAGE]._replace(origin=tmp_path)
-    program = build_for_simulation(command, simulation_builds, with_lines=True)
+    program = build_for_simulation(command, simulation_builds)
     assert [file.path for file in program.numbered_files] == [str(mine / "lines.go")]

@@ -40,13 +40,11 @@ def version(go_version):
 
 @pytest.fixture(scope="module")
 def build(version, simulation_builds, tmp_path_factory):
-    def build(edit=lambda folder: None, with_lines=False):
+    def build(edit=lambda folder: None):
         folder = shutil.copytree(RESTLESS, tmp_path_factory.mktemp("go") / "mine")
         (folder / "go.mod").write_text(f"module mine\ngo 1.{version}\n")  # from 1.24 on, rand.Seed does nothing
         edit(folder)
-        return build_for_simulation(
-            commands(read_course(""), folder)[PACKAGE], simulation_builds, with_lines=with_lines
-        )
+        return build_for_simulation(commands(read_course(""), folder)[PACKAGE], simulation_builds)
 
     return build
 
@@ -371,7 +369,7 @@ end: b.mu.Lock()
 last: goto last
 }
 """
-    program = build(lambda folder: (folder / "src/viewservice/odd.go").write_text(text), with_lines=True)
+    program = build(lambda folder: (folder / "src/viewservice/odd.go").write_text(text))
     assert run(doing("spin"), go=program).status == "passed"
 
 

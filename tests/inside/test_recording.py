@@ -243,16 +243,3 @@ def test_the_page_shows_a_row_of_a_server_in_go(tmp_path, page):
     assert "view.Viewnum: 0 → 7" in page.locator(".change").all_text_contents()
     assert page.inner_text(".printed").endswith('view 7: primary "pb-1", backup ""')
     assert "acknowledged = false" in page.inner_text(".variables")
-
-
-@pytest.mark.needs("go")
-def test_if_the_build_with_lines_gives_another_run_the_variables_remain(tmp_path):
-    """Only that build gets a third argument. In real code, the cause is a garbage collection at another moment."""
-    mine = shutil.copytree(ROOT / "tests/go/solution", tmp_path / "mine")
-    file = mine / "viewservice/server.go"
-    text = file.read_text().replace("vs.view.Viewnum + 1", "vs.view.Viewnum + 7 + uint(len(os.Args[3]))")
-    file.write_text(text.replace('"log"', '"log"; "os"'))
-    lab = partial(commands.lab, folder=tmp_path, DISPLAY="", WAYLAND_DISPLAY="")
-    record = recorded(lab, tmp_path, ["viewservice::test_first_primary", *TEST[1:]])
-    assert (record.note, record.files) == (recording.WITHOUT_LINES, [])
-    assert any(("view.Viewnum", "0", "7") in step.changes for step in steps_of(record))

@@ -57,7 +57,7 @@ export class Inside {
 
   _showCode(places, meanwhile) {
     const files = sources(this.record.files, places, meanwhile);
-    this.code.replaceChildren(...(files.length ? files : [note(this.record.note || "No line of your files ran here.")]));
+    this.code.replaceChildren(...(files.length ? files : [note("No line of your files ran here.")]));
     const first = this.code.querySelector(`[data-line="${places[0]?.[1]}"]`);
     this.code.scrollTop = first ? first.offsetTop - 3 * first.offsetHeight : 0;
   }

@@ -111,10 +111,15 @@ func labIdle(now, next int64) (*g, bool) {
 	return driver, false
 }
 
-// LabShare maps a file that the harness can read, and returns its address. Unlike syscall.Mmap, it allocates nothing.
+// LabShare maps a file that the harness can read, or private memory if the descriptor is -1. It returns the address.
+// Unlike syscall.Mmap, it allocates nothing.
 func LabShare(descriptor int32, size uintptr) uintptr {
 	const mapShared = 1
-	address, failure := mmap(nil, size, _PROT_READ|_PROT_WRITE, mapShared, descriptor, 0)
+	flags := int32(mapShared)
+	if descriptor < 0 {
+		flags = _MAP_ANON | _MAP_PRIVATE
+	}
+	address, failure := mmap(nil, size, _PROT_READ|_PROT_WRITE, flags, descriptor, 0)
 	if failure != 0 {
 		throw("cannot map the file for the lines that run")
 	}

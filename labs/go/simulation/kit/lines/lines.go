@@ -1,7 +1,9 @@
-// Package lines notes which lines of the solution run. Only the build for `lab show` has it, and its calls.
+// Package lines notes which lines of the solution run.
 //
-// The notes are in a file that the harness has mapped, too (labs/simulation/go_lines.py). So it needs no question to read
-// them, and they outlast a panic. This package allocates nothing, because that would move the garbage collections.
+// For `lab show`, the notes are in a file that the harness has mapped, too (labs/simulation/go_lines.py). So it needs no
+// question to read them, and they outlast a panic.
+//
+// This package allocates nothing, because that would move the garbage collections.
 package lines
 
 import (
@@ -25,7 +27,7 @@ type table struct {
 var shared uintptr
 
 func init() {
-	// The simulation has no network folder. In its place, the command line has the descriptor of the file.
+	// The simulation has no network folder. In its place, the command line has the descriptor of the file, or -1.
 	descriptor, _ := strconv.Atoi(os.Args[3])
 	shared = runtime.LabShare(int32(descriptor), unsafe.Sizeof(table{}))
 }
