@@ -289,7 +289,7 @@ class SimCluster(Cluster):
         process = self.network.processes.get(name)
         if process is None:
             raise Unreadable("it has not started yet")
-        if process.handlers is None:
+        if process.handlers is None and name not in self.disks:  # the files show why a recovery hangs or crashes
             raise Unreadable("it has not called host.serve yet" if process.alive else "it never called host.serve")
         role = self._roles[self._started[name][0]]
         names_in_role = role.__code__.co_names if type(role) is FunctionType else ()
@@ -297,7 +297,7 @@ class SimCluster(Cluster):
         if name in self.disks:
             stored = self.disks[name].files
             files = {file: stored.read(file) for file in stored.names()}
-        return read_variables(process.handlers.values(), names_in_role, files)
+        return read_variables((process.handlers or {}).values(), names_in_role, files)
 
     def log(self, name: str) -> str:
         return "".join(self._logs[name])

@@ -207,10 +207,13 @@ def test_files_are_shown_in_the_debugger_but_do_not_count_as_memory() -> None:
         await cluster.call("a", Add("y"))
         await cluster.kill("a")
         (look,) = snapshot_run(cluster, {}).servers
-        ((name, text),) = look.fields
-        assert name == "disk"
-        assert text.startswith('{"log": b\'xx')
-        assert text.endswith("… (100001 bytes)}")
+        text = look.variables.parts["disk"].parts['"log"'].text
+        assert text.startswith("b'xx")
+        assert "y' (100001 bytes" in text
+        restart = cluster.spawn(cluster.restart("a"))
+        await cluster.sleep(0.001)
+        assert list(cluster.variables("a").parts) == ["disk"], "before it serves, there are only its files"
+        await restart
 
     simulated(scenario)
 

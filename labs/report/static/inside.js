@@ -52,7 +52,7 @@ export class Inside {
     this.steps.scrollTop = step ? this.steps.children[steps.indexOf(step)].offsetTop : 0;
     const {state} = step ?? this.process, changed = shown.flatMap((each) => each.changes.map(([path]) => path));
     this.state.replaceChildren(el("h4", {}, `Variables of ${name} after this ${step ? "step" : "row"}`),
-      ...[this.process.note].filter(Boolean).map(note), ...(typeof state === "string" ? [note(state)] : this.tree.rows(state, changed)));
+      ...(this.process.note && !step ? [note(this.process.note)] : []), ...(typeof state === "string" ? [note(state)] : this.tree.rows(state, changed)));
   }
 
   _showCode(places, meanwhile) {
