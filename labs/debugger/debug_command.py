@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import shlex
 import sys
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -15,7 +14,7 @@ from rich.text import Text
 from labs.catalogue.graded_item import GradedItem
 from labs.catalogue.selection import select_one
 from labs.course import Course
-from labs.debugger.schedule_files import CHANGED_RUN_NOTE, Schedule, job_of, run
+from labs.debugger.schedule_files import CHANGED_RUN_NOTE, Schedule, job_of, replay_command, run
 from labs.debugger.session import CommandRefused, DebugSession
 from labs.debugger.shell import Shell
 from labs.debugger.worker_client import DebugWorkerClient
@@ -25,7 +24,6 @@ from labs.screen.animation import animated
 from labs.simulation.job import SimJob
 from labs.simulation.worker_pool import SimWorker
 from labs.support.exit_status import BadUsage
-from labs.support.paths import command, display_path
 from labs.support.text import printable_line
 
 HISTORY_FILE: Final = ".debug-history"
@@ -93,10 +91,7 @@ def debug(
                 Schedule.of(debugged.item, debugged.patience, outcome.message.strip(), outcome).write(file)
             except BadUsage as error:
                 raise CommandRefused(str(error)) from None
-            words = ["replay", display_path(file)]
-            if submission:
-                words += ["--submission", display_path(submission)]
-            return f"{command()} {shlex.join(words)}"
+            return replay_command(file, submission)
 
         shell = Shell(session, console, save)
         _introduce(console, debugged, session)

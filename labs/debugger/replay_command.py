@@ -7,7 +7,7 @@ from rich.console import Console
 
 from labs.course import Course
 from labs.debugger.auto_shrink import SCHEDULE_FILE
-from labs.debugger.schedule_files import CHANGED_RUN_NOTE, Schedule, describe_counts, listing
+from labs.debugger.schedule_files import CHANGED_RUN_NOTE, Schedule, describe_counts, listing, replay_command
 from labs.runner import repeat_commands
 from labs.runner.code_versions import CodeVersions
 from labs.runner.failure_artifacts import save_artifacts, save_how_to_repeat
@@ -55,7 +55,8 @@ def replay(course: Course, file: Path, submission: Path | None = None, out: Path
         save_artifacts(item, outcome, folder)
         if outcome.status == "failed":
             schedule.write(folder / SCHEDULE_FILE)
-            save_how_to_repeat(item, outcome, options, code, folder)
+            again = f"{replay_command(file, submission)} --out NEW_FOLDER"
+            save_how_to_repeat(item, outcome, options, code, folder, replay=again)
     if outcome.status == "passed":
         if schedule.failure:
             console.print(f"It passes. When it was saved, it failed:\n{schedule.failure}")

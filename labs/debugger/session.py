@@ -177,7 +177,8 @@ class DebugSession:
         direction = "before" if back else "after"
         if found.exists:
             variable = f"{name.server}.{name.path}" if name.server else name.path
-            raise CommandRefused(f"{variable} does not change {direction} this moment")
+            limit = ", as far as it can be read: it is too large to be read in full" if found.is_partly_read else ""
+            raise CommandRefused(f"{variable} does not change {direction} this moment{limit}")
         owner = f"{name.server} has no" if name.server else "no server has a"
         raise VariableNotFound(found.unreadable or f"{owner} variable {name.path} {direction} this moment")
 

@@ -4,7 +4,6 @@ The search begins where that of `lab test` ends: at its saved run, or else by do
 """
 
 import dataclasses
-import shlex
 from collections.abc import Callable
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -24,7 +23,7 @@ from labs.course import Course
 from labs.debugger.fault_descriptions import faults_of_run
 from labs.debugger.fault_search import FaultSearch, find_needed
 from labs.debugger.program_shrinking import shrink_program
-from labs.debugger.schedule_files import Schedule, describe_counts, job_of, run
+from labs.debugger.schedule_files import Schedule, describe_counts, job_of, replay_command, run
 from labs.debugger.shrinking import MAX_RUNS_WITHOUT_GAIN, MIN_GAIN, EarlyStop, leave_out_choices
 from labs.debugger.shrinking_state import Budget, Shrinker
 from labs.runner.failure_artifacts import save_artifacts
@@ -38,7 +37,7 @@ from labs.simulation.worker_pool import SimWorker
 from labs.story import attach_to_failure
 from labs.support import awake_clock
 from labs.support.exit_status import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage
-from labs.support.paths import command, display_path, runs_folder
+from labs.support.paths import runs_folder
 from labs.support.text import pluralize
 from labs.traces import events
 
@@ -108,9 +107,7 @@ def shrink(
             if out.is_file():  # it may be /dev/null
                 out.unlink()
             return EXIT_FAILED
-        submission_option = f" --submission {shlex.quote(display_path(submission))}" if submission else ""
-        replay = f"replay  {command()} replay {shlex.quote(display_path(out))}{submission_option}"
-        _print(console, [Text(), Text(replay, "bold")])
+        _print(console, [Text(), Text(f"replay  {replay_command(out, submission)}", "bold")])
     return EXIT_INTERRUPTED if result.interrupted else exit_status
 
 

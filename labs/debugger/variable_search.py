@@ -8,7 +8,7 @@ from typing import Final
 from labs.debugger.state_lines import change_text, unquoted
 from labs.debugger.worker_protocol import ChangeText, FoundChanges, Search, VariableName
 from labs.simulation.sim_cluster import SimCluster
-from labs.traces.variables import Change, Unreadable, Value, changes
+from labs.traces.variables import Change, Unreadable, Value, changes, is_complete
 
 MAX_CHANGES_PER_MOMENT: Final = 8
 """At most this many changes of the variable are reported for one server and moment."""
@@ -32,6 +32,10 @@ class NameMatcher:
     def is_in(self, state: Value) -> bool:
         """Whether a state has a variable with this name."""
         return any(self._named_parts("", state))
+
+    def is_partly_read(self, state: Value) -> bool:
+        """Whether a reader has left out some of a variable with this name."""
+        return not all(is_complete(part) for _, part in self._named_parts("", state))
 
     def changes(self, old: Value, new: Value) -> Iterator[Change]:
         """Yield the changes of the variables with this name, also if they come or go with the value around them."""
@@ -86,6 +90,8 @@ class RunningSearch:
         if found:
             self.found.moments[self.moments_seen] = found
         self.moments_seen += 1
+        if self.is_done:
+            self.found.is_partly_read = any(map(self._matcher.is_partly_read, self._states.values()))
 
     def _changes_of(self, cluster: SimCluster, server: str) -> list[ChangeText]:
         try:

@@ -86,6 +86,8 @@ class FoundChanges(msgspec.Struct, tag=True):
     """The changes, by the index of their moment in `Search.times`."""
     exists: bool = False
     """Whether a server had such a variable at one of the moments."""
+    is_partly_read: bool = False
+    """Whether such a variable is too large to be read in full, at the last moment."""
     unreadable: str = ""
     """If no variables could be read at all, the reason."""
 

@@ -36,8 +36,8 @@ class Part(NamedTuple):
 
     name: str
     moments: list[Moment]
-    is_dead: bool
-    """Whether the process is dead at the last of these moments."""
+    died_at: float | None
+    """When the process has last been killed or has crashed, up to the last of these moments."""
 
 
 class Row(NamedTuple):
@@ -84,7 +84,8 @@ class _Run:
                     receivers.append(event.dst)
         if line.kind == "failure":
             moments = {name: [] for name in self._servers} | moments
-        parts = [self._part(name, moments[name] or [self._moment_of(line)]) for name in self._lives if name in moments]
+        names = [name for name in self._lives if name in moments]
+        parts = [self._part(name, moments[name] or [self._moment_of(line, name)]) for name in names]
         known = [name for name in (*receivers, *line.names, *moments) if name in self._lives]
         return Row(key_of_row(line.event, line.calls, line.names), parts, known[0] if known else "")
 
@@ -109,16 +110,16 @@ class _Run:
                 series[events[0].src, events[0].dst, events[0].method].append(call)
         return sorted({call for same in series.values() for call in (same[0], same[-1])})
 
-    def _moment_of(self, line: Line) -> Moment:
+    def _moment_of(self, line: Line, name: str) -> Moment:
         event = self._events[line.event]
-        return Moment(line.time, "", (event.kind, event.id))
+        label = "crashes" if (event.kind, event.src) == ("crash", name) else ""
+        return Moment(line.time, label, (event.kind, event.id))
 
     def _part(self, name: str, moments: list[Moment]) -> Part:
         times = sorted({moment.time for moment in moments})
         kept = {*times[: MAX_INSTANTS // 2], *times[-MAX_INSTANTS // 2 :]}
-        changes = [event.kind for event in self._lives[name] if event.t <= times[-1]]
-        is_dead = bool(changes) and changes[-1] != "start"
-        return Part(name, [moment for moment in moments if moment.time in kept], is_dead)
+        deaths = [event.t for event in self._lives[name] if event.kind != "start" and event.t <= times[-1]]
+        return Part(name, [moment for moment in moments if moment.time in kept], max(deaths, default=None))
 
 
 def _moments_of(event: Event) -> Iterator[tuple[str, Moment]]:

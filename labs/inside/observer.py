@@ -1,7 +1,7 @@
 """Watch the repetition of a run, and cut the work of each process into segments.
 
 Invariant: the segments of a process cover all its turns up to its last moment, in order. A turn at one of its moments
-is a segment of its own.
+is a segment of its own. No segment goes on after a death.
 """
 
 from collections import defaultdict, deque
@@ -37,6 +37,8 @@ class Segment:
     began: float
     ended: float
     """The times of the first and the last turn."""
+    is_start: bool
+    """Whether the process starts or restarts in this segment."""
     events: set[EventKey] = field(default_factory=set)
     """The events of its first turn."""
     lines: list[Place] = field(default_factory=list)
@@ -68,6 +70,8 @@ class Observer(RunContext):
         self._open: dict[str, Segment] = {}
         """The unfinished segment of each process that has run since its last cut."""
         self._running: Segment | None = None
+        self._processes: set[SimProcess] = set()
+        """The processes that have run. After a restart, the same name has another one."""
         self._last_states: dict[str, Value] = {}
         self._state_bytes = 0
         self.segments: defaultdict[str, list[Segment]] = defaultdict(list)
@@ -93,7 +97,8 @@ class Observer(RunContext):
         now = self.loop.now
         if owner is not None and now <= self._last_times.get(owner.name, -1) + SAME_TIME:
             if owner.name not in self._open:
-                self._open[owner.name] = Segment(now, now)
+                self._open[owner.name] = Segment(now, now, is_start=owner not in self._processes)
+                self._processes.add(owner)
             self._running = self._open[owner.name]
             self._running.ended = now
             self._lines.follow(owner)
@@ -129,14 +134,14 @@ class Observer(RunContext):
         return self._last_states[name]
 
     def _on_event(self, event: Event) -> None:
-        segment = self._running
-        if segment is None:
-            return
-        if segment.began == segment.ended:
-            segment.events.add((event.kind, event.id))
-        if event.kind == "log":
-            segment.prints.append(event.text)
-            segment.printed += 1
+        if segment := self._running:
+            if segment.began == segment.ended:
+                segment.events.add((event.kind, event.id))
+            if event.kind == "log":
+                segment.prints.append(event.text)
+                segment.printed += 1
+        if event.kind in ("kill", "crash") and event.src in self._open:  # a server in Go is still there for a kill
+            self._cut(event.src)
 
 
 def _sharing(old: Value | None, new: Value) -> Value:

@@ -1,8 +1,8 @@
 """Put the segments of the processes together to the view of each row."""
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
-from itertools import groupby
+from collections.abc import Container, Iterator, Mapping, Sequence
+from itertools import pairwise
 from typing import Final
 
 from labs.inside.moments import SAME_TIME, Moment, Part, Row
@@ -10,7 +10,7 @@ from labs.inside.observer import MAX_PRINTS, Segment
 from labs.support.text import pluralize, printable, printable_line, truncate_middle
 from labs.traces.inside_record import InsideRecord, ProcessView, RowView, SourceFile, Step, StoredValue
 from labs.traces.variable_text import change_texts, one_line
-from labs.traces.variables import Value, changes
+from labs.traces.variables import Value, changes, is_complete
 
 MAX_CHANGES: Final = 200
 """A step lists at most this many changes."""
@@ -41,6 +41,12 @@ def _own_turns(moments: Sequence[Moment], segments: Sequence[Segment]) -> dict[i
     return dict(labels)
 
 
+def _spans(segments: Sequence[Segment], start: int, end: int, own: Container[int]) -> Iterator[tuple[int, int]]:
+    """Divide a range of segments into steps: each of the `own` alone, and the others together up to a restart."""
+    starts = [at for at in range(start, end) if at == start or at in own or at - 1 in own or segments[at].is_start]
+    return pairwise([*starts, end])
+
+
 def _label(labels: Sequence[str]) -> str:
     distinct = [label for label in dict.fromkeys(labels) if label] or ["runs"]
     more = f", and {len(distinct) - MAX_LABELS} more" if len(distinct) > MAX_LABELS else ""
@@ -65,6 +71,8 @@ class _Builder:
         self._file_indexes: dict[str, int] = {}
         self._value_indexes: dict[int, int] = {}
         """The index in `values` of each value, by its `id`."""
+        self._partly_read: dict[int, list[str]] = {}
+        """The variables of each state that a reader has not read in full, by its `id`."""
 
     def view(self, part: Part) -> ProcessView:
         """Return the row's own turns, the time between them, and the time since the process's previous row."""
@@ -76,19 +84,24 @@ class _Builder:
         since = max((at + 1 for at in self._told[part.name] if at < first), default=0)
         if not own and end:  # if it has not run since its previous row, show where it has stopped
             since = min(since, end - 1)
-        steps = [self._step("earlier", False, segments, since, first)] if since < first else []
-        for turn, group in groupby(range(first, end), lambda at: at if at in own else None):
-            indexes = list(group)
-            label = "meanwhile" if turn is None else _label(own[turn])
-            steps.append(self._step(label, turn is not None, segments, indexes[0], indexes[-1] + 1))
-        state = self._state(segments[end - 1].state if end else "it has not run yet")
-        return ProcessView(part.name, steps, state, "It is not running at this time." if part.is_dead else "")
+        steps = []
+        for start, stop in _spans(segments, since, end, own):
+            label = _label(own[start]) if start in own else "earlier" if start < first else "meanwhile"
+            steps.append(self._step(label, start in own, segments, start, stop))
+        if not end:
+            return ProcessView(part.name, steps, self._state("it has not run yet"))
+        last = segments[end - 1]
+        has_died = part.died_at is not None and last.began <= part.died_at + SAME_TIME
+        note = f"It has died at {part.died_at:.4f} s. These are its variables from before." if has_died else ""
+        return ProcessView(part.name, steps, self._state(last.state), note)
 
     def _step(self, label: str, is_own: bool, segments: Sequence[Segment], start: int, end: int) -> Step:
         merged = segments[start:end]
         places = dict.fromkeys(place for segment in merged for place in segment.lines)
-        before, after = segments[start - 1].state if start else None, merged[-1].state
-        changed, notes = _changes(before, after)
+        after = merged[-1].state
+        changed, notes = self._changes(segments, start, after)
+        if merged[0].is_start:
+            label += ", restarts" if start else ", starts"
         prints = [line for segment in merged for line in segment.prints][-MAX_PRINTS:]
         if left_out := sum(segment.printed for segment in merged) - len(prints):
             notes.append(f"Left out: the first {pluralize(left_out, 'printed line')}.")
@@ -124,17 +137,26 @@ class _Builder:
             self.values.append(StoredValue(summary, value.kind, value.size, keys, parts))
         return self._value_indexes[id(value)]
 
+    def _changes(
+        self, segments: Sequence[Segment], start: int, after: Value | str
+    ) -> tuple[list[tuple[str, str, str]], list[str]]:
+        """Return the changes from the beginning of a segment to a later state, and sentences on what is missing."""
+        if segments[start].is_start:
+            return [], ["This is a new process, so all its variables are new."]
+        before = segments[start - 1].state
+        if isinstance(before, str) or isinstance(after, str):
+            return [], [f"The changes are missing, because {after if isinstance(after, str) else before}."]
+        found = list(changes(before, after))
+        texts = []
+        for change in found[:MAX_CHANGES]:
+            old, new = change_texts(change, VALUE_WIDTH)
+            texts.append((printable_line(change.path), printable_line(old), printable_line(new)))
+        notes = [f"Left out: {pluralize(len(found) - MAX_CHANGES, 'more change')}."] if found[MAX_CHANGES:] else []
+        if names := dict.fromkeys(self._too_large(before) + self._too_large(after)):
+            notes.append(f"Changes may be missing, because only a part was read of {printable_line(', '.join(names))}.")
+        return texts, notes
 
-def _changes(before: Value | str | None, after: Value | str) -> tuple[list[tuple[str, str, str]], list[str]]:
-    """Return the changes between two states, and sentences on what is missing. None is the state before the start."""
-    if before is None:
-        return [], ["The process starts here, so all its variables are new."]
-    if isinstance(before, str) or isinstance(after, str):
-        return [], [f"The changes are missing, because {after if isinstance(after, str) else before}."]
-    found = list(changes(before, after))
-    texts = []
-    for change in found[:MAX_CHANGES]:
-        old, new = change_texts(change, VALUE_WIDTH)
-        texts.append((printable_line(change.path), printable_line(old), printable_line(new)))
-    left_out = len(found) - len(texts)
-    return texts, [f"Left out: {pluralize(left_out, 'more change')}."] if left_out else []
+    def _too_large(self, state: Value) -> list[str]:
+        if id(state) not in self._partly_read:
+            self._partly_read[id(state)] = [name for name, part in state.parts.items() if not is_complete(part)]
+        return self._partly_read[id(state)]

@@ -74,9 +74,12 @@ def save_artifacts(item: GradedItem, outcome: Outcome, folder: Path, faults: Ite
 
 
 def save_how_to_repeat(
-    item: GradedItem, outcome: Outcome, options: TestOptions, code: str, folder: Path, rank: int = 0
+    item: GradedItem, outcome: Outcome, options: TestOptions, code: str, folder: Path, rank: int = 0, replay: str = ""
 ) -> None:
-    """Let `lab show` repeat a simulated failure. `code` is the version from `CodeVersions` before the run."""
+    """Let `lab show` repeat a simulated failure. `code` is the version from `CodeVersions` before the run.
+
+    `replay` is the command that has made the run, if that was not `lab test`.
+    """
     item = item.for_episode(outcome.episode or item.episode)
     DeferredTrace(
         harness=str(root()),
@@ -88,7 +91,7 @@ def save_how_to_repeat(
         seed=outcome.seed,
         episode=item.episode,
         patience=options.patience,
-        replay=repeat_commands.replay(item, options, "sim", outcome.seed),
+        replay=replay or repeat_commands.replay(item, options, "sim", outcome.seed),
         signature=outcome.finding.signature,
         steps=outcome.sim.steps,
         busy=outcome.sim.busy,

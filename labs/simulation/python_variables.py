@@ -129,18 +129,23 @@ class _Reader:
         size = plan.base.__len__(value)
         first = size - self._take(size)
         items = list(islice(plan.base.__iter__(value), first, None)) if first < size else []
-        return Value(plan.name, "list", {str(at): self.value(item) for at, item in enumerate(items, first)}, size)
+        return Value(plan.name, "list", self._newest_first(list(map(str, range(first, size))), items), size)
 
     def read_map(self, value: Any, plan: "_Plan") -> Value:
         size = dict.__len__(value)
         if not size:
             return Value(plan.name, "map")
         newest_first = list(islice(reversed(dict.items(value)), self._take(size)))
-        parts: dict[str, Value] = {}
+        items: dict[str, Any] = {}
         for key, item in reversed(newest_first):
             text = self._key(key).text
-            parts[text if text not in parts else _numbered(text, parts)] = self.value(item)
-        return Value(plan.name, "map", parts, size)
+            items[text if text not in items else _numbered(text, items)] = item
+        return Value(plan.name, "map", self._newest_first(list(items), list(items.values())), size)
+
+    def _newest_first(self, keys: list[str], items: list[Any]) -> dict[str, Value]:
+        """Read the entries from the end, so that `MAX_VALUES` cuts the oldest ones. They keep their order."""
+        values = [self.value(item) for item in reversed(items)]
+        return dict(zip(keys, reversed(values), strict=True))
 
     def read_set(self, value: Any, plan: "_Plan") -> Value:
         size = plan.base.__len__(value)
@@ -213,7 +218,7 @@ def _future_key(future: Any) -> str:
     return f"{name} #{number}" if type(number) is int else name
 
 
-def _numbered(text: str, parts: dict[str, Value]) -> str:
+def _numbered(text: str, parts: Collection[str]) -> str:
     """Return an unused key for an entry whose key looks like an earlier one."""
     number = 2
     while f"{text} #{number}" in parts:

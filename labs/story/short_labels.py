@@ -31,7 +31,8 @@ def label_of(run: TraceIndex, text_with: Callable[[Detail], str], is_reply: bool
     whole = without_names(text_with(full))
     if len(whole) <= MAX_WHOLE_LENGTH:
         return whole
-    return without_names(text_with(LABEL_DETAIL._replace(rivals=full.rivals, has_numbers=is_reply)))
+    short = without_names(text_with(LABEL_DETAIL._replace(rivals=full.rivals, has_numbers=is_reply)))
+    return whole if short == "{…}" else short  # the page cuts it, which leaves more than nothing
 
 
 def without_names(text: str) -> str:

@@ -68,6 +68,11 @@ def abbreviated(text: str, length: int, unit: str, content: bytes, is_cut: bool 
     return f"{text} ({length} {unit}, checksum {zlib.crc32(content):08x})"
 
 
+def is_complete(value: Value) -> bool:
+    """Whether the reader has left out nothing, at any depth. Otherwise a change can be missed."""
+    return value.is_whole and all(is_complete(part) for part in value.parts.values() if part.kind != "scalar")
+
+
 def changes(old: Value, new: Value, path: str = "") -> Iterator[Change]:
     """Yield the smallest parts that differ. An entry that a reader has left out is unknown, and so no change."""
     if old == new:

@@ -49,6 +49,11 @@ def test_a_name_matches_whole_fields_at_any_depth(path, found):
     assert [change.path for change in NameMatcher(VariableName("", path)).changes(old, new)] == found
 
 
+def test_a_search_knows_which_variables_are_too_large_to_be_read():
+    state = read(large={"a": list(range(5000))}, small=[1])
+    assert [NameMatcher(VariableName("", name)).is_partly_read(state) for name in ("large", "small")] == [True, False]
+
+
 @pytest.fixture(scope="module")
 def shell():
     with backend_of("test_restart_between_letters") as backend:

@@ -140,6 +140,8 @@ def test_the_page_shows_the_chosen_row_as_the_code_was_in_the_run(lab, tmp_path,
     assert 'view.primary: "" → "pb-1"' in page.locator(".change").all_text_contents()
     assert 'names = ["<img src=x onerror=alert(1)>"]' in page.inner_text(".variables")
     assert not page.locator(".inside img").count()
+    page.locator(".step button").first.click()
+    assert page.evaluate("document.activeElement.matches('.step button')"), "the keys need the focus"
 
     seen = []
     for _ in page.locator(".story button").all():
@@ -170,6 +172,9 @@ def test_a_saved_run_that_is_replayed_into_a_folder_gets_its_views(lab, tmp_path
     lab("replay", schedule, "--submission", "mine", "--out", "again", status=1)
     assert not lab("show", "again", status=0).stderr
     assert any(("view.viewnum", "1", "7") in step.changes for step in steps_of(record_in(tmp_path / "again")))
+    (tmp_path / "again/1" / inside_record.FILE).unlink()
+    write_server(tmp_path, "pass")
+    assert "lab replay run/" in lab("show", "again", status=0).stderr
 
 
 def test_a_repetition_with_another_digest_gives_no_view(lab, tmp_path):

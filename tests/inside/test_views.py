@@ -9,7 +9,7 @@ from common.wire import Request
 from labs.inside import observer, views
 from labs.inside.executed_lines import ExecutedLines
 from labs.inside.moments import rows_of
-from labs.simulation import one_run
+from labs.simulation import one_run, python_variables
 from labs.simulation.event_loop import SimLoop
 from labs.simulation.job import SimJob
 from labs.story.lines import Line
@@ -94,13 +94,17 @@ def test_what_another_request_does_meanwhile_is_kept_apart(tmp_path):
     slow, quick, _ = look(overlapping, tmp_path).rows
     assert slow.first == "b"
     assert [(step.label, step.is_own, step.changes, len(step.prints)) for step in view_of(slow, "b").steps] == [
-        ("earlier", False, [], 0),
+        ("earlier, starts", False, [], 0),
         ("gets Add from a", True, [("seen[0]", "(did not exist)", "5")], 0),
         ("meanwhile", False, [("total", "0", "1"), ("seen[1]", "(did not exist)", "1")], 1),
         ("replies to a", True, [("total", "1", "6")], 5),
     ]
     assert [step.label for step in view_of(quick, "b").steps] == ["gets Add from c", "replies to c"]
-    assert [step.label for step in view_of(quick, "c").steps] == ["earlier", "sends Add to b", "gets b's reply to Add"]
+    assert [step.label for step in view_of(quick, "c").steps] == [
+        "earlier, starts",
+        "sends Add to b",
+        "gets b's reply to Add",
+    ]
 
 
 def test_a_print_without_a_newline_stays_in_its_step(tmp_path):
@@ -111,8 +115,35 @@ def test_a_dead_server_shows_its_last_state_and_says_so(tmp_path):
     record = look(overlapping, tmp_path)
     (server,) = record.rows[-1].processes
     state = record.values[server.state]
-    assert "not running" in server.note
+    assert "has died" in server.note
     assert state.parts[state.keys.index("total")] == "6"
+
+
+def test_a_restart_is_no_change_of_variables_and_divides_the_steps(tmp_path):
+    async def scenario(cluster):
+        for name in "ab":
+            await cluster.start("counter", name)
+        await cluster.call("a", Relay(1), timeout=50)
+        await cluster.call("b", Add(2), timeout=50)
+        await cluster.sleep(1)
+        await cluster.kill("b")
+        await cluster.restart("b")
+        await cluster.call("a", Relay(1), timeout=50)
+        await cluster.kill("a")
+
+    killed, after, _ = look(scenario, tmp_path).rows[-3:]
+    assert "has died" in view_of(killed, "b").note
+    server = view_of(after, "b")
+    assert not server.note
+    assert [(step.label, step.changes) for step in server.steps if not step.is_own][-1] == ("earlier, restarts", [])
+    assert [step.changes for step in server.steps if step.is_own][-1] == [("total", "0", "1")]
+    assert ("total", "3", "0") not in [change for step in server.steps for change in step.changes]
+
+
+def test_a_step_names_the_variables_that_are_too_large_to_compare(tmp_path, monkeypatch):
+    monkeypatch.setattr(python_variables, "MAX_ENTRIES", 1)
+    *_, reply = view_of(look(overlapping, tmp_path).rows[0], "b").steps
+    assert reply.notes == ["Changes may be missing, because only a part was read of seen."]
 
 
 def test_a_value_that_does_not_change_is_stored_once(tmp_path):

@@ -160,6 +160,13 @@ def test_deep_and_densely_linked_objects_are_cut():
     assert msgspec.json.decode(msgspec.json.encode(state.parts["deep"]), type=Value) == state.parts["deep"]
 
 
+def test_the_limit_for_a_whole_state_cuts_the_oldest_entries():
+    for big in ([list(range(100))] * 1000, dict.fromkeys(range(1000), tuple(range(100)))):
+        entries = read(big=big).parts["big"].parts
+        assert list(entries) == [str(number) for number in range(1000)]
+        assert (entries["0"].is_whole, entries["999"].is_whole) == (False, True)
+
+
 def test_large_values_keep_their_size_and_their_newest_entries():
     state = read(log=list(range(5000)), table=dict.fromkeys(range(5000), 0), text="x" * 5000, number=7**9000)
     assert len(state.parts["log"].parts) == MAX_ENTRIES

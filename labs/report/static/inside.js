@@ -36,27 +36,39 @@ export class Inside {
 
   _choose(process) {
     this.process = process;
-    this.tabs.replaceChildren(el("h3", {}, "Inside"), ...this.processes.map((each) =>
-      el("button", {type: "button", "aria-pressed": String(each === process), onclick: () => this._choose(each)}, each.name)),
-    el("span", {class: "keys"}, "↑ ↓ rows, ← → servers"));
+    const tabs = this.processes.map((each) =>
+      el("button", {type: "button", "aria-pressed": String(each === process), onclick: () => this._choose(each)}, each.name));
+    const hadFocus = this.tabs.contains(document.activeElement) || this.steps.contains(document.activeElement);
+    this.tabs.replaceChildren(el("h3", {}, "Inside"), ...tabs, el("span", {class: "keys"}, "↑ ↓ rows, ← → servers"));
+    if (hadFocus) tabs[this.processes.indexOf(process)].focus({preventScroll: true});
     this._narrow(null);
   }
 
-  /** Shows one step alone. With null, shows the row's own steps, or all steps if it has none. */
+  /** Shows one step alone. With null, shows the row's own steps. If it has none, shows the earlier ones as such. */
   _narrow(step) {
-    const {steps, name} = this.process, own = steps.filter((each) => each.is_own);
-    const shown = step ? [step] : own.length ? own : steps;
-    const between = steps.slice(steps.indexOf(shown[0])).filter((each) => !step && !shown.includes(each));
-    this._showCode(shown.flatMap((each) => each.lines), between.flatMap((each) => each.lines));
-    this.steps.replaceChildren(...steps.map((each) => stepElement(each, shown.includes(each), () => this._narrow(each === step ? null : each))));
-    this.steps.scrollTop = step ? this.steps.children[steps.indexOf(step)].offsetTop : 0;
-    const {state} = step ?? this.process, changed = shown.flatMap((each) => each.changes.map(([path]) => path));
-    this.state.replaceChildren(el("h4", {}, `Variables of ${name} after this ${step ? "step" : "row"}`),
-      ...(this.process.note && !step ? [note(this.process.note)] : []), ...(typeof state === "string" ? [note(state)] : this.tree.rows(state, changed)));
+    const {steps, name} = this.process, own = steps.filter((each) => each.is_own), isIdle = !step && !own.length;
+    const shown = step ? [step] : isIdle ? steps : own;
+    const between = step ? [] : steps.slice(steps.indexOf(shown[0])).filter((each) => !shown.includes(each));
+    this._showCode(shown.flatMap((each) => each.lines), between.flatMap((each) => each.lines), isIdle);
+
+    const focused = [...this.steps.querySelectorAll("button")].indexOf(document.activeElement);
+    const entries = steps.map((each) => stepElement(each, shown.includes(each), () => this._narrow(each === step ? null : each)));
+    this.steps.replaceChildren(isIdle ? note(`No step of ${name} belongs to this row.`) : "", ...entries);
+    entries[focused]?.firstChild.focus({preventScroll: true});
+    this.steps.scrollTop = step ? entries[steps.indexOf(step)].offsetTop : 0;
+
+    this._showState(step, isIdle ? [] : shown.flatMap((each) => each.changes.map(([path]) => path)));
   }
 
-  _showCode(places, meanwhile) {
+  _showState(step, changed) {
+    const {name, steps} = this.process, {state} = step ?? this.process, time = (step ?? steps.at(-1))?.ended;
+    this.state.replaceChildren(el("h4", {}, `Variables of ${name}${time === undefined ? "" : ` after ${seconds(time)} s`}`),
+      this.process.note && !step ? note(this.process.note) : "", ...(typeof state === "string" ? [note(state)] : this.tree.rows(state, changed)));
+  }
+
+  _showCode(places, meanwhile, isEarlier) {
     const files = sources(this.record.files, places, meanwhile);
+    this.code.classList.toggle("earlier", isEarlier);
     this.code.replaceChildren(...(files.length ? files : [note("No line of your files ran here.")]));
     const first = this.code.querySelector(`[data-line="${places[0]?.[1]}"]`);
     this.code.scrollTop = first ? first.offsetTop - 3 * first.offsetHeight : 0;

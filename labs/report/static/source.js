@@ -30,7 +30,7 @@ function listing({name, lines}, ran, meanwhile) {
       skipped.push(number);
     }
   }
-  const legend = [el("span", {class: "ran"}, "ran"), meanwhile.size ? el("span", {class: "meanwhile"}, "ran meanwhile") : ""];
+  const legend = [el("span", {class: "ran"}, "ran", el("i", {}, " earlier")), meanwhile.size ? el("span", {class: "meanwhile"}, "ran meanwhile") : ""];
   return el("div", {class: "file"}, el("h4", {}, name, ...legend), ...rows, ...folded(skipped, row));
 }
 
