@@ -101,7 +101,8 @@ class _Builder:
         after = merged[-1].state
         changed, notes = self._changes(segments, start, after)
         if merged[0].is_start:
-            label += ", restarts" if start else ", starts"
+            verb = "restarts" if start else "starts"
+            label = f"{verb}, {label}" if is_own else f"{label}, {verb}"
         prints = [line for segment in merged for line in segment.prints][-MAX_PRINTS:]
         if left_out := sum(segment.printed for segment in merged) - len(prints):
             notes.append(f"Left out: the first {pluralize(left_out, 'printed line')}.")
