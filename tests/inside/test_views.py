@@ -66,18 +66,18 @@ async def overlapping(cluster):
     await cluster.kill("b")
 
 
-def look(scenario, folder):
-    """Return the record of a story that has a row for each Add, and one for the kill."""
-    job = SimJob(PACKAGE)
+def look(scenario, folder, told_kills="ab"):
+    """Return the record of a story with a row for each Add of a server, and for some kills. All delays are equal."""
+    job = SimJob(PACKAGE, schedule=[])
     plain = one_run.run(scenario, job, 1, folder=folder)
     assert plain.status == "passed", plain.message
     header, trace = events.read(folder / events.FILE)
     trace.append(events.Event(trace[-1].t, "verdict", text="wrong", body={"status": "failed"}))
     lines = []
     for at, event in enumerate(trace):
-        if (event.kind, event.method) == ("request", "Add"):
+        if (event.kind, event.method) == ("request", "Add") and event.src != events.HARNESS:
             lines.append(Line(event.t, "", (event.id,), "message", at, event.src, (event.dst,)))
-        elif event.kind == "kill":
+        elif event.kind == "kill" and event.src in told_kills:
             lines.append(Line(event.t, "", (), "death", at, "", (event.src,)))
     rows = rows_of(header, trace, lines)
     watcher = observer.Observer(SimLoop(), header, rows, ExecutedLines({__file__: "counter.py"}), lambda: None)
@@ -131,13 +131,31 @@ def test_a_restart_is_no_change_of_variables_and_divides_the_steps(tmp_path):
         await cluster.call("a", Relay(1), timeout=50)
         await cluster.kill("a")
 
-    killed, after, _ = look(scenario, tmp_path).rows[-3:]
+    _, killed, _, _ = look(scenario, tmp_path / "told").rows
     assert "has died" in view_of(killed, "b").note
+    _, after, _ = look(scenario, tmp_path / "untold", told_kills="a").rows
     server = view_of(after, "b")
     assert not server.note
-    assert [(step.label, step.changes) for step in server.steps if not step.is_own][-1] == ("earlier, restarts", [])
-    assert [step.changes for step in server.steps if step.is_own][-1] == [("total", "0", "1")]
-    assert ("total", "3", "0") not in [change for step in server.steps for change in step.changes]
+    assert [(step.label, step.changes) for step in server.steps] == [
+        ("earlier", [("total", "1", "3"), ("seen[1]", "(did not exist)", "2")]),
+        ("earlier, restarts", []),
+        ("gets Add from a", [("seen[0]", "(did not exist)", "1")]),
+        ("replies to a", [("total", "0", "1")]),
+    ]
+
+
+def test_two_requests_that_arrive_at_one_instant_have_their_own_steps(tmp_path):
+    async def scenario(cluster):
+        for name in "abc":
+            await cluster.start("counter", name)
+        await cluster.gather(cluster.call("a", Relay(1), timeout=50), cluster.call("c", Relay(2), timeout=50))
+        await cluster.kill("b")
+
+    arrivals = []
+    for row in look(scenario, tmp_path).rows[:2]:
+        arrivals += [step for step in view_of(row, "b").steps if step.label.startswith("gets")]
+    assert [step.changes[0][2] for step in arrivals] == ["1", "2"]
+    assert arrivals[0].began == arrivals[1].began
 
 
 def test_a_step_names_the_variables_that_are_too_large_to_compare(tmp_path, monkeypatch):
