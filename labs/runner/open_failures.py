@@ -361,7 +361,8 @@ def _write(file: Path, saved: SavedRecord) -> None:
         draft.unlink(missing_ok=True)
     others = [other for other in _newest_first(file.parent) if other != file]
     if len(others) >= MAX_RECORDS:
-        others.sort(key=_has_open_failure, reverse=True)
+        recent = MAX_RECORDS // 5  # another terminal may be using one of these, even without an open failure
+        others[recent:] = sorted(others[recent:], key=_has_open_failure, reverse=True)
         for old in others[MAX_RECORDS - 1 :]:
             old.unlink(missing_ok=True)
 

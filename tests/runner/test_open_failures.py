@@ -243,6 +243,16 @@ def test_a_record_with_an_open_failure_outlives_newer_ones(student, monkeypatch)
     assert failing_tests(Options(course=COURSE, world="sim", patience=2)) == {SWEEP.id}
 
 
+def test_a_record_that_was_just_used_stays_even_if_all_others_have_open_failures(student, monkeypatch):
+    """Otherwise a run in another terminal would make `--watch` forget which tests have passed."""
+    monkeypatch.setattr(open_failures, "MAX_RECORDS", 5)
+    for patience in range(2, 7):
+        student.test(failing(1), patience=patience)
+    student.test(Solution())
+    student.test(failing(1), patience=7)
+    assert Record(Options(course=COURSE, world="sim")).verdict(SWEEP, "sim").code
+
+
 def test_the_folder_of_a_failure_is_protected_until_it_is_fixed(student):
     student.test(failing(1))
     assert [student.folder / name for name in open_failures.latest().open_folders] == [
