@@ -26,6 +26,8 @@ LOW_ID_COUNT: Final = 40_000
 """How many ids are used, from `FIRST_HIGH_ID` or from `FIRST_LOW_ID` on."""
 EXIT_TIMEOUT: Final = 5
 """Seconds to wait for the end of killed processes."""
+GRACE_SECONDS: Final = 1.0
+"""A process that ends by itself within this time was not left behind."""
 _UNREADABLE: Final = (psutil.Error, OSError, SystemError)
 """What psutil raises for a process that has ended, or that we may not inspect.
 
@@ -76,6 +78,9 @@ def kill_leftovers(run: str, *folders: Path) -> Leftovers:
     Close the run's fork servers first, because they are processes of the run, too.
     """
     processes = list(belonging(run))
+    if processes:  # the fork server of a worker that has just crashed needs a moment to notice that, and to end
+        psutil.wait_procs(processes, timeout=GRACE_SECONDS)
+        processes = list(belonging(run))
     nets = [net for folder in folders for net in find(folder, "net")]
     nets += Path(tempfile.gettempdir()).glob(f"{_net_prefix(run)}*")
     sockets = []
