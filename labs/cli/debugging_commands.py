@@ -48,7 +48,7 @@ def debug(course: Course, **options: Any) -> int:
 @click.option("--seconds", type=click.FloatRange(min=0), metavar="S", help="Stop after S seconds.  [default: 300]")
 @hidden_patience
 def shrink(course: Course, **options: Any) -> int:
-    """Make a failing run of the simulation smaller, and print its story.
+    """Make a failing simulated run smaller, and print its story.
 
     The search stops early when it gains little. With --runs or --seconds, it goes on until that limit, or until nothing
     more can be left out.
