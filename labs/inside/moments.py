@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from labs.simulation.network import CONTROL_DELAY
+from labs.story.call_lists import first_and_last, group_by
 from labs.story.failure_focus import focus_of
 from labs.story.lines import Line
 from labs.story.trace_index import TraceIndex
@@ -71,7 +72,7 @@ class _Run:
                 self._by_call[event.id].append(event)
             elif event.kind in ("start", "kill", "crash"):
                 self._lives[event.src].append(event)
-        self._servers = [name for name, (start, *_) in self._lives.items() if not start.text.endswith("clerk")]
+        self._servers = [name for name in self._lives if name in self._index.groups.servers]
 
     def row(self, line: Line) -> Row:
         moments: dict[str, list[Moment]] = {name: [] for name in line.names}
@@ -104,11 +105,9 @@ class _Run:
 
     def _first_and_last(self, calls: Iterable[int]) -> list[int]:
         """Of the calls that repeat one method on one link, the first and the last stand for all."""
-        series = defaultdict(list)
-        for call in sorted(set(calls)):
-            if events := self._by_call.get(call):
-                series[events[0].src, events[0].dst, events[0].method].append(call)
-        return sorted({call for same in series.values() for call in (same[0], same[-1])})
+        requests = [events[0] for call in sorted(set(calls)) if (events := self._by_call.get(call))]
+        series = group_by(requests, lambda request: (request.src, request.dst, request.method))
+        return sorted({request.id for same in series.values() for request in first_and_last(same)})
 
     def _moment_of(self, line: Line, name: str) -> Moment:
         event = self._events[line.event]
