@@ -4,6 +4,7 @@ import os
 import sys
 from collections import defaultdict
 from collections.abc import Callable, Mapping
+from functools import cache
 from types import FrameType
 from typing import Any
 
@@ -20,7 +21,7 @@ class ExecutedLines:
 
     def __init__(self, names: Mapping[str, str]) -> None:
         """`names` has the name of each of the user's files, by its real path. All other files are ignored."""
-        self._names = names
+        self._name_of = cache(lambda file: names.get(os.path.realpath(file)))
         self._tracers: dict[str, _Tracer | None] = {}
         self._lines: defaultdict[str, dict[Place, None]] = defaultdict(dict)
         """The lines of each process since `take`, as a set that keeps their order."""
@@ -37,14 +38,14 @@ class ExecutedLines:
     def take(self, process: SimProcess) -> list[Place]:
         """Return the lines that a process has run since the last time, in the order in which they first ran."""
         if isinstance(process, GoProcess):
-            named = ((self._names.get(os.path.realpath(file)), line) for file, line in process.lines_run())
+            named = ((self._name_of(file), line) for file, line in process.lines_run())
             return [(name, line) for name, line in named if name]
         return list(self._lines.pop(process.name, ()))
 
     def _on_call(self, frame: FrameType, event: str, argument: object) -> _Tracer | None:
         file = frame.f_code.co_filename
         if file not in self._tracers:
-            name = self._names.get(os.path.realpath(file))
+            name = self._name_of(file)
             self._tracers[file] = self._tracer_of(name) if name else None
         tracer = self._tracers[file]
         # This also marks the line with `def`, or the `await` at which a coroutine goes on.
