@@ -32,7 +32,7 @@ def show(run: str, opens: bool, course: Course | None = None, record: Callable[[
     named = locate(Path(run))
     is_file = named.is_file() or (named.name == events.FILE and deferred.is_deferred(named.parent))
     run_path = named if is_file else find_run(run)  # a file, such as a trace, or a run's folder
-    if record and _has_repeatable_run(run_path):
+    if record and deferred.folders_in(run_path, with_recorded=True):
         record(run_path)
     report = _report_beside(run_path) if run_path.is_file() else run_path.resolve() / REPORT_FILE
     if report == run_path:
@@ -64,12 +64,6 @@ def write(file: Path, run: ReportedRun, course: Course | None = None) -> Path:
             file.unlink()  # the next `lab show` would take a part of a report for a finished one
         raise BadUsage(f"cannot write the report: {error}") from None
     return file
-
-
-def _has_repeatable_run(place: Path) -> bool:
-    if place.name == events.FILE:
-        return (place.parent / deferred.FILE).exists()
-    return bool(deferred.folders_in(place, with_recorded=True))
 
 
 def _report_beside(file: Path) -> Path:

@@ -60,7 +60,6 @@ def folders_in(place: Path, with_recorded: bool = False) -> list[Path]:
 
     `with_recorded` adds the folders of the simulated failures that have their trace.
     """
-    if place.name == events.FILE:
-        return [place.parent.resolve()] if is_deferred(place.parent) else []
-    folders = sorted(file.parent for file in place.resolve().rglob(FILE))
+    files = [place.with_name(FILE)] if place.name == events.FILE else place.resolve().rglob(FILE)
+    folders = sorted(file.parent.resolve() for file in files if file.is_file())
     return [folder for folder in folders if with_recorded or is_deferred(folder)]
