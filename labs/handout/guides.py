@@ -12,16 +12,8 @@ GUIDE_PATTERNS: Final = ("docs/students/*.md", "docs/anyone/histories.md", "docs
 Students write tests, too, so they get the reference for authors. They do not get `store.md`, which needs our solutions.
 """
 _CHECKOUT_ONLY: Final = re.compile(r"<!-- not in a handout -->\n.*?<!-- end -->\n\n?", re.DOTALL)
-_SUBMISSION_OPTION: Final = " --submission mine"
-_COMMAND: Final = re.compile(
-    r"(?<=lab )(?P<before>[^`#\n]*)"
-    rf"{_SUBMISSION_OPTION}(?![\w/-])"  # not a longer path, such as mine/lab1
-    r"(?P<after>[^`#\n]*)(?P<comment>#?)"
-)
-"""Matches the arguments of a `lab` command that has `_SUBMISSION_OPTION`.
-
-In "lab test --submission mine lab1 # a remark", `before` is "test", `after` is " lab1 ", and `comment` is "#".
-"""
+_SUBMISSION_OPTION: Final = re.compile(r"(?<=lab )([^`\n]*) --submission mine(?![\w/-])")
+"""Matches a `lab` command up to this option, but not with a longer path such as mine/lab1."""
 
 
 def add_guides(project: Path, folder: Path) -> None:
@@ -34,11 +26,4 @@ def add_guides(project: Path, folder: Path) -> None:
 
 def for_handout(text: str) -> str:
     """Remove the passages about a checkout, and `--submission mine`, which is the default in a handout."""
-
-    def shortened(command: re.Match[str]) -> str:
-        before, after, comment = command.group("before", "after", "comment")
-        if comment:
-            return before + after + " " * len(_SUBMISSION_OPTION) + comment  # the comment stays in its column
-        return before + after
-
-    return _COMMAND.sub(shortened, _CHECKOUT_ONLY.sub("", text))
+    return _SUBMISSION_OPTION.sub(r"\1", _CHECKOUT_ONLY.sub("", text))

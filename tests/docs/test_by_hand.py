@@ -14,9 +14,10 @@ from tests.commands import LIMIT, ROOT
 
 
 @pytest.mark.slow
-def test_the_commands_print_what_their_comments_say(tmp_path):
-    script = "".join(re.findall(r"(?ms)^```sh\n(.*?)^```$", (ROOT / "docs/anyone/by-hand.md").read_text()))
-    expected = re.findall(r"(?m)# (\[.*\])$", script)
+def test_the_commands_print_what_the_page_says(tmp_path):
+    page = (ROOT / "docs/anyone/by-hand.md").read_text()
+    script = "".join(re.findall(r"(?ms)^```sh\n(.*?)^```$", page))
+    expected = re.findall(r"`(\[.*?\])`", page)
     assert len(expected) == 2
     path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
     environment = os.environ | {"PATH": path, "TMPDIR": str(tmp_path)}

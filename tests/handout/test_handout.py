@@ -207,7 +207,7 @@ def test_a_repository_has_the_guides_for_students_with_their_commands(repository
     ("text", "expected"),
     [
         ("./lab test lab1 --submission mine -x\n", "./lab test lab1 -x\n"),
-        ("./lab up --submission mine  # why\n", f"./lab up{' ' * 20}# why\n"),
+        ("| why | `./lab up --submission mine` |\n", "| why | `./lab up` |\n"),
         ("./lab test --submission mine/old\n", "./lab test --submission mine/old\n"),
         ("a\n\n<!-- not in a handout -->\nb\n<!-- end -->\n\nc\n", "a\n\nc\n"),
     ],
