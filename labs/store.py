@@ -3,7 +3,6 @@
 import asyncio
 import importlib
 import os
-import shlex
 import traceback
 from collections.abc import Coroutine
 from pathlib import Path
@@ -15,6 +14,7 @@ from common.host import Handlers
 from common.protocol import Append, Get, Put
 from common.tcp import TcpHost
 from labs.live.data_folder import CLIENTS, NET, read_description
+from labs.support import shell_words
 
 R = TypeVar("R")
 
@@ -40,7 +40,7 @@ class Store:
         description = read_description(path)
         if description is None or not (path / NET).exists():
             raise FileNotFoundError(
-                f"no store is running in {path}. Start it with `lab up LAB --data {shlex.quote(str(path))}`"
+                f"no store is running in {path}. Start it with `lab up LAB --data {shell_words.quote(str(path))}`"
             )
         clerk = importlib.import_module(f"{description.package}.roles").ROLES["clerk"]
         self._loop = asyncio.new_event_loop()

@@ -2,7 +2,6 @@
 
 import hashlib
 import os
-import shlex
 import shutil
 import subprocess
 from collections.abc import Mapping
@@ -14,6 +13,7 @@ from common import platforms
 from labs.building import diagnosis, source_copy
 from labs.course.submission import CONFIG_FILE, SubmissionCommand
 from labs.go import go_build, go_submission, installation
+from labs.support import shell_words
 from labs.support.exit_status import BadUsage
 
 LOCALE: Final = "C.UTF-8" if platforms.LINUX else "en_US.UTF-8"
@@ -53,7 +53,7 @@ class Build:
         """
         words = go_build.build_command(race) if command.kit else command.build
         environment = {"LC_ALL": LOCALE, **(go_build.BUILD_ENVIRONMENT if command.kit else {})}
-        announcement = f"Building with: {shlex.join(words)}"
+        announcement = f"Building with: {shell_words.join(words)}"
         installed = None
         if words[0] == "go":
             if missing := command.missing_program(is_trusted):

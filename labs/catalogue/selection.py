@@ -6,7 +6,6 @@ suite.
 """
 
 import re
-import shlex
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from itertools import groupby
@@ -33,6 +32,7 @@ from labs.course.manifest import MANIFEST_FILE, Lab, Suite, suggestion
 from labs.course.submission import CONFIG_FILE as LAB_TOML
 from labs.course.submission import packages
 from labs.scoring.results import Attempt
+from labs.support import shell_words
 from labs.support.exit_status import BadUsage
 from labs.support.files import glob_files
 from labs.support.paths import command, display_path
@@ -261,7 +261,7 @@ def _in_folder(course: Course, folder: Path) -> list[Path]:
     if any((folder / name).exists() for name in (*course.packages, LAB_TOML)):
         offered = packages(course, folder)
         labs = " ".join(dict.fromkeys(suite.lab for suite in course.main_suites if suite.package in offered))
-        suggested = f"{command()} test {labs} --submission {shlex.quote(str(folder))}"
+        suggested = f"{command()} test {labs} --submission {shell_words.quote(str(folder))}"
         raise BadUsage(f"{folder} is a folder. To test your code in it: {suggested}")
     if (folder / MANIFEST_FILE).is_file() and all(folder.resolve() != lab.folder for lab in course.labs):
         return []

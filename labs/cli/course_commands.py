@@ -43,12 +43,18 @@ def handout_(course: Course, folder: Path, gradescope: bool, tests: Path | None,
     that change. `--reference none` takes the solutions out again. The exit status is 3 if DIR/mine has work in it.
 
     \b
-    lab handout course                              a folder to publish for students
-    lab handout course --reference lab2 --compiled  for lab 3, with a lab 2 that works
-    lab handout course --edition eecs491            with the rules and tests of EECS 491
-    lab handout course --language go                with skeletons in Go
-    lab handout course --github --lab lab1          with .github/workflows/classroom.yml
-    lab handout staff --gradescope --lab lab1       staff/autograder.zip, to upload to Gradescope
+    A folder to publish for students:
+      lab handout course
+    For lab 3, with a lab 2 that works:
+      lab handout course --reference lab2 --compiled
+    With the rules and tests of EECS 491:
+      lab handout course --edition eecs491
+    With skeletons in Go:
+      lab handout course --language go
+    With .github/workflows/classroom.yml:
+      lab handout course --github --lab lab1
+    The file staff/autograder.zip, to upload to Gradescope:
+      lab handout staff --gradescope --lab lab1
     """
     from labs.handout import handout_command
 
@@ -106,11 +112,16 @@ def mistakes(order: bool, **options: Any) -> int:
     """Plant mistakes in the reference and show which tests notice them.
 
     \b
-    lab mistakes                      all of them, in the simulation
-    lab mistakes --sandbox            all of them, in the run that gives points
-    lab mistakes lab1 --world both    one lab, in both worlds
-    lab mistakes pbservice::B5        those that these tests must notice
-    lab mistakes PX5 "promise"        a kind of mistake; a part of a name
+    All of them, in the simulation:
+      lab mistakes
+    All of them, in the run that gives points:
+      lab mistakes --sandbox
+    One lab, in both worlds:
+      lab mistakes lab1 --world both
+    Those that these tests must notice:
+      lab mistakes pbservice::B5
+    By the kind of mistake, or by a part of its name:
+      lab mistakes PX5 "promise"
     """
     from labs.mistakes import mistakes_command, prioritize_tests
 
@@ -135,10 +146,14 @@ def freedoms(**options: Any) -> int:
     """Check that changes which the rules allow keep all points.
 
     \b
-    lab freedoms lab1                 each alone, in the simulation
-    lab freedoms lab1 --sandbox       those that fit together, in the run that gives points
-    lab freedoms --edition mit2015    also those that only this course allows
-    lab freedoms pause --seeds 20     a part of a name
+    Each alone, in the simulation:
+      lab freedoms lab1
+    Those that fit together, in the run that gives points:
+      lab freedoms lab1 --sandbox
+    Also those that only this course allows:
+      lab freedoms --edition mit2015
+    By a part of a name:
+      lab freedoms pause --seeds 20
     """
     from labs.mistakes import freedoms_command
 

@@ -27,10 +27,13 @@ def debug(course: Course, **options: Any) -> int:
     """Step forward and backward through a run of the simulation.
 
     \b
-    lab debug           the failure that `lab test` has just shown
-    lab debug kvpaxos::test_servers_in_a_storm --seed 17 --submission mine
-    lab debug --schedule small.json --submission mine
-    lab debug kvpaxos::test_basic --seed 3 < commands.txt     without a terminal, one command per line
+    The failure that `lab test` has just shown:
+      lab debug
+    One seed of a test, or a saved run:
+      lab debug kvpaxos::test_servers_in_a_storm --seed 17 --submission mine
+      lab debug --schedule small.json --submission mine
+    Without a terminal, one command per line:
+      lab debug kvpaxos::test_basic --seed 3 < commands.txt
     """
     from labs.debugger import debug_command
 
@@ -54,8 +57,10 @@ def shrink(course: Course, **options: Any) -> int:
     more can be left out.
 
     \b
-    lab shrink          the failure that `lab test` has just shown
-    lab shrink kvpaxos::test_servers_in_a_storm --seed 17 --submission mine --out small.json
+    The failure that `lab test` has just shown:
+      lab shrink
+    One seed of a test:
+      lab shrink kvpaxos::test_servers_in_a_storm --seed 17 --submission mine --out small.json
     """
     from labs.debugger import shrink_command
 
@@ -143,11 +148,16 @@ def trace(
     and num. In a message of your own without such a field, they search all fields.
 
     \b
-    lab trace                                                 the failure that `lab test` has just shown
-    lab trace runs/latest                                     the only trace, or a list of them
-    lab trace runs/latest/kvpaxos/test_basic --brief          show one of them, shortened
-    lab trace small/1 --server pb-1 --key k --after 2.5       events of pb-1 that are about k
-    lab trace small/1 --causes 42                             everything that may have led to message #42
+    The failure that `lab test` has just shown:
+      lab trace
+    The only trace, or a list of them:
+      lab trace runs/latest
+    Show one of them, shortened:
+      lab trace runs/latest/kvpaxos/test_basic --brief
+    Events of pb-1 that are about k:
+      lab trace small/1 --server pb-1 --key k --after 2.5
+    Everything that may have led to message #42:
+      lab trace small/1 --causes 42
     """
     from labs.traces import trace_command
     from labs.traces.filters import TraceFilter
@@ -195,11 +205,16 @@ def up(**options: Any) -> int:
     """Start a live cluster to use, break and repair by hand.
 
     \b
-    lab up lab1                           the primary/backup service, three servers and a view service
-    lab up lab3 --groups 3 --web          masters, three groups of servers, and a panel in the browser
-    lab up paxos --submission mine        your own peers; `help` and `experiments` suggest what to try
-    lab up lab1 --script session.lab      repeat a session that `save` has written
-    lab up lab3 --data DIR                a store for your own programs
+    The primary/backup service, three servers and a view service:
+      lab up lab1
+    Masters, three groups of servers, and a panel in the browser:
+      lab up lab3 --groups 3 --web
+    Your own peers; `help` and `experiments` suggest what to try:
+      lab up paxos --submission mine
+    Repeat a session that `save` has written:
+      lab up lab1 --script session.lab
+    A store for your own programs:
+      lab up lab3 --data DIR
     """
     from labs.live import up
 

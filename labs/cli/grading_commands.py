@@ -99,9 +99,10 @@ def grade(**options: Any) -> int:
     """Grade a class: folders, archives, or a folder that contains them.
 
     \b
-    lab grade submissions/ --out grades --lab lab1
-    lab grade alice.zip bob/ --out grades
-    lab grade --roster class.csv --out grades --lab lab1
+    A folder of submissions, some submissions, or those in the column `path` of a class list:
+      lab grade submissions/ --out grades --lab lab1
+      lab grade alice.zip bob/ --out grades
+      lab grade --roster class.csv --out grades --lab lab1
 
     If grading was interrupted, the same command continues it. Submissions that have changed are graded again. Exit
     status: 0 all are graded, 2 bad usage or a full disk, 3 something needs your attention, 130 interrupted.
@@ -177,12 +178,17 @@ def regrade(**options: Any) -> int:
     and --only, the class gets today's tests and points.
 
     \b
-    lab regrade grades --student alice
-    lab regrade grades -k test_primary_failure --dry-run    whose grade would change?
-    lab regrade grades --only inconclusive
-    lab regrade grades --points                             after a change of course.toml
-    lab regrade grades --student alice --add -10% --reason "no report"
-    lab regrade grades --student alice --choose 1           her first hand-in counts
+    Test one student's work again, or only the inconclusive tests:
+      lab regrade grades --student alice
+      lab regrade grades --only inconclusive
+    See whose grade would change:
+      lab regrade grades -k test_primary_failure --dry-run
+    After a change of course.toml:
+      lab regrade grades --points
+    Correct a grade:
+      lab regrade grades --student alice --add -10% --reason "no report"
+    Let Alice's first hand-in count:
+      lab regrade grades --student alice --choose 1
     """
     from labs.grade.regrade import RegradeOptions, regrade
 

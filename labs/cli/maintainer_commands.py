@@ -34,9 +34,12 @@ def check(paths: tuple[Path, ...], workers: int | None, seeds: int, full: bool, 
     """Check this project: lint, types and tests.
 
     \b
-    lab check labs/story              the tests in tests/story, and the guards of this package
-    lab check common tests/cluster    several packages, folders or files
-    lab check                         the tests of all packages
+    The tests in tests/story, and the guards of this package:
+      lab check labs/story
+    Several packages, folders or files:
+      lab check common tests/cluster
+    The tests of all packages:
+      lab check
 
     Lint and types always cover the whole project. A guard is a test in another folder that checks the files in PATH.
     Without --full, the long studies are left out. Of the tests that start commands, real servers or a browser, one runs
@@ -62,9 +65,12 @@ def mutants(**options: Any) -> int:
     """Make small changes to a solution, and check that a graded test notices each of them.
 
     \b
-    lab mutants lab1                  all changes of a lab, by the rules in mutations.py
-    lab mutants paxos --sample 50     some changes of a service
-    lab mutants --planted TABLE.py    mistakes from a table like those of the labs
+    All changes of a lab, by the rules in mutations.py:
+      lab mutants lab1
+    Some changes of a service:
+      lab mutants paxos --sample 50
+    Mistakes from a table like those of the labs:
+      lab mutants --planted TABLE.py
 
     The tests run in the simulation. All results are added to a file, and the same command continues an interrupted run.
     A change that no test notices is saved as a submission beside that file. Changes of the reference that no test has

@@ -1,6 +1,5 @@
 """The commands that students use every day."""
 
-import shlex
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -12,7 +11,7 @@ from labs.cli.root_command import lab
 from labs.cli.shared_options import language_option, open_option
 from labs.course import Course
 from labs.runner.options import DEFAULT_SUBMISSION, DURATION, FOLDER, NEW_FILE, TestOptions, with_options
-from labs.support import disk_space, paths
+from labs.support import disk_space, paths, shell_words
 from labs.support.exit_status import EXIT_PASSED, BadUsage
 from labs.support.gc_tuning import gc_freeze_after
 
@@ -47,15 +46,24 @@ def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int
     with a plus, such as A+, has the tests that the original course lacked.
 
     \b
-    lab test lab1::stage1 --submission mine --world sim          simulate the tests of one stage
-    lab test lab1 --submission mine --world sim --watch          simulate the tests again after each save
-    lab test lab1 --submission mine                              real processes: this gives the points
-    lab test lab1 --submission lab1.zip --sandbox                the archive that was handed in, as in grading
-    lab test lab1 --list                                         which stages and tests are there?
-    lab test viewservice -k "First backup"                       one test, by its title or a part of it
-    lab test viewservice --world sim --seeds 1000                a thousand schedules
-    lab test viewservice --world sim --seed 1742                 repeat one of them
-    lab test viewservice --world sim --for 5m                    look for rare failures for five minutes
+    Simulate the tests of one stage:
+      lab test lab1::stage1 --submission mine --world sim
+    Simulate the tests again after each save:
+      lab test lab1 --submission mine --world sim --watch
+    Test in real processes, which gives the points:
+      lab test lab1 --submission mine
+    Test the archive that was handed in, as grading does:
+      lab test lab1 --submission lab1.zip --sandbox
+    List the stages and tests:
+      lab test lab1 --list
+    Choose a test by its title or a part of it:
+      lab test viewservice -k "First backup"
+    Try a thousand schedules:
+      lab test viewservice --world sim --seeds 1000
+    Repeat one of them:
+      lab test viewservice --world sim --seed 1742
+    Look for rare failures for five minutes:
+      lab test viewservice --world sim --for 5m
     """
     chosen = TestOptions(**options)
     if lists:
@@ -124,8 +132,10 @@ def new(course: Course, name: str, folder: Path, language: Any) -> int:
     begun only gets back its missing given files, such as roles.py.
 
     \b
-    lab new lab1 mine                    makes mine/lab1_pbservice
-    lab test lab1 --submission mine      says which file to write first
+    Make mine/lab1_pbservice:
+      lab new lab1 mine
+    See which file to write first:
+      lab test lab1 --submission mine
     """
     from labs import starter
     from labs.support.paths import command
@@ -137,7 +147,7 @@ def new(course: Course, name: str, folder: Path, language: Any) -> int:
     page = package / "README.md"
     click.echo(
         f"Created {package}. Start with {page if page.is_file() else 'your assignment'}. "
-        f"Then run {command()} test {name} --submission {shlex.quote(str(folder))} --world sim"
+        f"Then run {command()} test {name} --submission {shell_words.quote(str(folder))} --world sim"
     )
     return EXIT_PASSED
 
@@ -155,7 +165,8 @@ def pack(course: Course, **options: Any) -> int:
     Exit status: 0 packed, 1 packed with warnings, 2 not packed.
 
     \b
-    lab pack lab1 --submission mine      makes lab1.zip
+    Make lab1.zip:
+      lab pack lab1 --submission mine
     """
     from labs.archives import pack
 

@@ -11,6 +11,7 @@ import click
 
 from labs.course import ENVIRONMENT_VARIABLE, Course, activate_course, editions, inherited_course, parameter_validation
 from labs.runner.options import FOLDER, C
+from labs.support import paths
 from labs.support.exit_status import EXIT_BROKEN_PIPE, BadUsage, redirect_to_devnull
 
 
@@ -68,6 +69,10 @@ class Subcommand(click.Command):
         if has_course:
             add_course_options = course_options(hidden=True)  # `lab --help` shows these options once for all commands
             add_course_options(self)
+
+    def get_help(self, ctx: click.Context) -> str:
+        """Return the help. Its examples begin with the command that the user has to type, such as `./lab`."""
+        return super().get_help(ctx).replace("\n    lab ", f"\n    {paths.command()} ")
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the options below their headings."""

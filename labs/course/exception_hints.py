@@ -22,7 +22,7 @@ ERROR_HINTS: Final = {
     r"unsupported operand .*'method'|not supported between .*'method'": "Call the method with (), as in host.now().",
     r"no attribute 'items'\n.*\.serve\(": "Pass a dict, as in host.serve({Ping: self.ping}).",
     r"is None, expected str$": 'Use "" instead of None.',
-    r"\n.*(<{7} |={7}$|>{7} )": "Git has left a conflict here. If a pull of the handout caused it, run ./lab update.",
+    r"\n.*(<{7} |={7}$|>{7} )": "Git has left a conflict here. If a pull of the handout caused it, run: ./lab update",
 }
 """What to do about errors whose own text does not say it. A pattern sees the error and its line of code."""
 

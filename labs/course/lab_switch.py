@@ -5,10 +5,10 @@ git can still merge what a partner has written. If the whole folder were renamed
 belongs.
 """
 
-import shlex
 from pathlib import Path
 from typing import Final
 
+from labs.support import shell_words
 from labs.support.exit_status import BadUsage
 from labs.update import git
 from labs.update.release import SWITCHED_OFF_FILE
@@ -34,7 +34,7 @@ def command_on(package: Path) -> str:
 def _rename(old: Path, new: Path) -> str:
     """After a plain `mv`, `git commit -a` would record only that the old file is gone."""
     program = ["git", "mv", "-f"] if new.exists() else ["git", "mv"]
-    return shlex.join([*(program if old.name in git.tracked(old.parent) else ["mv"]), str(old), str(new)])
+    return shell_words.join([*(program if old.name in git.tracked(old.parent) else ["mv"]), str(old), str(new)])
 
 
 def check(package: Path) -> None:

@@ -2,7 +2,6 @@
 
 import os
 import re
-import shlex
 import tomllib
 import traceback
 from collections.abc import Callable, Iterable, Mapping
@@ -18,7 +17,7 @@ from msgspec.structs import asdict
 from labs.course.file_imports import load_module
 from labs.course.helper_imports import suite_files
 from labs.course.stages import LabStage, repeated_names
-from labs.support import input_size_limit
+from labs.support import input_size_limit, shell_words
 from labs.support.exit_status import BadUsage
 from labs.support.paths import HARNESS_FOLDER, lab_folders, packages_folder
 
@@ -265,7 +264,7 @@ def course_hint(folder: Path) -> str:
     """Return a sentence about `--course` if the folder has a manifest, or else ""."""
     if not os.path.isfile(folder / MANIFEST_FILE):
         return ""
-    return f" For the lab that is described in {folder}, add --course {shlex.quote(str(folder))}."
+    return f" For the lab that is described in {folder}, add --course {shell_words.quote(str(folder))}."
 
 
 def suggestion(wrong: str, names: Iterable[str]) -> str:

@@ -8,7 +8,6 @@ The file is JSON: an object with the fields of `Schedule`. Each of its choices i
 """
 
 import re
-import shlex
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
@@ -30,6 +29,7 @@ from labs.runner.options import TestOptions
 from labs.runner.sim_jobs import job_for
 from labs.simulation.job import SimJob
 from labs.simulation.worker_pool import SimWorker
+from labs.support import shell_words
 from labs.support.exit_status import BadUsage
 from labs.support.paths import command, display_path
 from labs.support.text import pluralize
@@ -150,7 +150,7 @@ class _Versioned(msgspec.Struct):
 def replay_command(file: Path, submission: Path | None) -> str:
     """Return the command that repeats a saved run."""
     option = ["--submission", display_path(submission)] if submission else []
-    return f"{command()} {shlex.join(['replay', display_path(file), *option])}"
+    return f"{command()} {shell_words.join(['replay', display_path(file), *option])}"
 
 
 def job_of(course: Course, item: GradedItem, seed: int, submission: Path | None, patience: float) -> SimJob:

@@ -13,13 +13,13 @@ A *guard* is a test that checks something about a path, but lies outside of the 
 It does not list tests that merely use the code in a path, because that would often be all of them.
 """
 
-import shlex
 from collections.abc import Collection, Iterable
 from pathlib import Path
 from typing import Final
 
 from labs.course import built_in_labs
 from labs.course.manifest import Lab
+from labs.support import shell_words
 from labs.support.exit_status import BadUsage
 from labs.support.paths import root
 
@@ -93,6 +93,7 @@ GUARDS: Final = {
     "labs/go tests/graded/*/go tests/graded/*/start examples/*/start": "starter/test_new.py",
     "labs/handout/first-lab": "catalogue/test_catalogue.py",
     "labs/cli labs/runner/options.py": "docs/test_commands.py",
+    "labs/cli labs/grade labs/handout labs/screen labs/support examples tests/graded": "docs/test_pasting.py",
     # Guides with examples or figures that the tests of a package use.
     "docs/authors/assignment.md": "course/test_rules.py",
     "docs/authors/generated.md docs/students/generated.md": "runner/test_generated_scenarios.py",
@@ -155,7 +156,7 @@ def _in_project(path: Path) -> Path:
     """Return a path from the command line as seen from the project's folder. Raises `BadUsage`."""
     if "::" in path.name:
         raise BadUsage(
-            f"lab check takes files and folders. To run one test, use: .venv/bin/pytest {shlex.quote(str(path))}"
+            f"lab check takes files and folders. To run one test, use: .venv/bin/pytest {shell_words.quote(str(path))}"
         )
     if not path.exists():
         raise BadUsage(f"there is no file or folder {path}. Name a path in the checkout, such as labs/story")

@@ -1,7 +1,6 @@
 """`lab grade --dry-run`: show who was matched to which work, and how long the grading will take."""
 
 import math
-import shlex
 import statistics
 import sys
 import tempfile
@@ -25,7 +24,7 @@ from labs.grade.running.grader import GradingResources
 from labs.grade.running.known_hand_ins import KnownHandIns
 from labs.grade.running.submission_store import inactive_folder
 from labs.machine.available_resources import TESTS_PER_CORE, max_parallel_tests
-from labs.support import paths
+from labs.support import paths, shell_words
 from labs.support.paths import display_path
 from labs.support.text import printable_filename, printable_line
 
@@ -56,7 +55,7 @@ def answer_command(saved: Ledger, commands: CommandBuilder, options: str) -> str
         return commands.regrade(options)
     if "grade" not in sys.argv or not options.startswith(("--edition", "--reference")):
         return ""
-    arguments = shlex.join(sys.argv[sys.argv.index("grade") :])
+    arguments = shell_words.join(sys.argv[sys.argv.index("grade") :])
     return f"{paths.command()} {arguments} {options}"
 
 

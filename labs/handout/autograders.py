@@ -2,7 +2,6 @@
 
 import math
 import os
-import shlex
 import stat
 import sys
 import zipfile
@@ -19,6 +18,7 @@ from labs.grade.ledger.points_scale import hidden_files
 from labs.handout.student_repository import build
 from labs.handout.templates import HERE, fill_template
 from labs.starter import Language
+from labs.support import shell_words
 from labs.support.exit_status import BadUsage
 from labs.support.files import all_files, glob_files
 
@@ -119,7 +119,7 @@ def _fit_gradescope(seconds: float) -> float:
 
 
 def _options(labs: Sequence[str], references: Sequence[str]) -> str:
-    options = [f"--lab {shlex.quote(lab)}" for lab in labs]
+    options = [f"--lab {shell_words.quote(lab)}" for lab in labs]
     options += [f"--reference {lab}" for lab in references]
     return " ".join(options)
 

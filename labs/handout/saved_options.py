@@ -22,7 +22,7 @@ from labs.course import (
 from labs.course.manifest import MANIFEST_FILE, read_lab, read_toml
 from labs.handout.student_repository import WORKFLOW_FILE
 from labs.starter import Language
-from labs.support import paths
+from labs.support import paths, shell_words
 from labs.support.exit_status import BadUsage
 from labs.update.release import Release, content_of
 
@@ -60,7 +60,7 @@ class HandoutOptions(msgspec.Struct, frozen=True, omit_defaults=True):
             values = value if isinstance(value, tuple) else [value]
             for each in values:
                 words += [f"--{name}"] if each is True else [f"--{name}", str(each)]
-        return shlex.join(words)
+        return shell_words.join(words)
 
 
 def read(folder: Path) -> HandoutOptions:

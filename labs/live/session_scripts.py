@@ -1,7 +1,6 @@
 """Save a session as a script of its commands, or as a graded test. Run scripts."""
 
 import re
-import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -14,6 +13,7 @@ from labs.live.layouts import INITIAL_CLERKS, Launch, Layout, messages_of
 from labs.live.live_session import COMMAND_ERRORS, ExecutedCommand
 from labs.live.python_literals import literal, variable
 from labs.repl.grammar import QUIT_COMMANDS, Arguments, BadCommand, find, join_words, split
+from labs.support import paths, shell_words
 from labs.traces.history import Operation
 
 MIN_PAUSE_SECONDS: Final = 0.15
@@ -298,7 +298,9 @@ async def run_(words: TypedCommand) -> str:
     """
     file = Path(words["FILE"])
     if file.suffix == ".py":
-        raise BadCommand(f"{file} is a test, not a script. Run it with: lab test {shlex.quote(str(file))}")
+        raise BadCommand(
+            f"{file} is a test, not a script. Run it with: {paths.command()} test {shell_words.quote(str(file))}"
+        )
     count = await run(words.session, file)
     return f"{count} commands of {file} were run"
 

@@ -4,7 +4,6 @@ The demo runs `lab test` as a user would. It checks that the old tests pass and 
 """
 
 import os
-import shlex
 import subprocess
 import sys
 from functools import partial
@@ -18,6 +17,7 @@ from labs.course import ENVIRONMENT_VARIABLE, activate_course, built_in_labs, in
 from labs.course.manifest import Lab
 from labs.inside import recording
 from labs.report import show_command
+from labs.support import shell_words
 from labs.support.exit_status import EXIT_FAILED, EXIT_PASSED, BadUsage
 from labs.support.files import copy_all, glob_files
 from labs.support.paths import command, display_path, python_path, runs_folder
@@ -54,7 +54,7 @@ def run(opens: bool) -> int:
 
     _heading("4. The tests of 2015 have passed. Ours has found a stale read, and the report draws it")
     show_command.show(str(runs_folder() / "latest"), opens, record=partial(recording.record, course=inherited_course()))
-    click.echo(f"The same test in real processes: {command()} test {OUR_TEST} {shlex.join(submission)}")
+    click.echo(f"The same test in real processes: {command()} test {OUR_TEST} {shell_words.join(submission)}")
     return EXIT_PASSED
 
 
@@ -94,6 +94,6 @@ def _heading(text: str) -> None:
 def _test(*words: str) -> int:
     """Show a command of `lab test`, and run it in the simulation. Return its exit status."""
     arguments = ["test", *words, *SIMULATION_OPTIONS]
-    click.secho(f"$ {command()} {shlex.join(arguments)}", dim=True)
+    click.secho(f"$ {command()} {shell_words.join(arguments)}", dim=True)
     environment = os.environ | {"PYTHONPATH": python_path()}
     return subprocess.run([sys.executable, "-P", "-m", "labs", *arguments], env=environment, check=False).returncode

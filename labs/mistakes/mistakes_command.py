@@ -1,6 +1,5 @@
 """`lab mistakes`: measure each mistake, on all cores, and show which tests notice it."""
 
-import shlex
 import sys
 import time
 from concurrent.futures import FIRST_COMPLETED, BrokenExecutor, Future, ProcessPoolExecutor, wait
@@ -33,6 +32,7 @@ from labs.sandbox.limits import Limits
 from labs.sandbox.policy import Sandbox
 from labs.screen.animation import animated
 from labs.screen.display import Terminal
+from labs.support import shell_words
 from labs.support.exit_status import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, interruptible
 from labs.support.paths import display_path
 
@@ -216,7 +216,7 @@ def _write(
 
 def _command(options: MistakesOptions) -> str:
     """Return the command that the Markdown page names as its source."""
-    words = ["lab mistakes"] + [shlex.quote(target) for target in options.targets]
+    words = ["lab mistakes"] + [shell_words.quote(target) for target in options.targets]
     if options.world not in (None, "sim"):
         words.append(f"--world {options.world}")
     if options.sandbox:
@@ -227,7 +227,7 @@ def _command(options: MistakesOptions) -> str:
         words.append(f"--repeat {options.repeat}")
     if options.all_tests:
         words.append("--all-tests")
-    words += [f"--add {shlex.quote(file.name)}" for file in options.add]
+    words += [f"--add {shell_words.quote(file.name)}" for file in options.add]
     return " ".join(words)
 
 

@@ -3,7 +3,6 @@
 import os
 import random
 import re
-import shlex
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, wait
@@ -24,7 +23,7 @@ from labs.mistakes.detection_rates import worker_pool
 from labs.mistakes.mutant_trials import MutantJob, MutantVerdict, first_failure, observe
 from labs.mistakes.mutated_solution import Solution, short_hash
 from labs.mistakes.mutations import Mutant, mutants
-from labs.support import jsonlines
+from labs.support import jsonlines, shell_words
 from labs.support.exit_status import EXIT_FAILED, EXIT_PASSED, BadUsage
 from labs.support.paths import command, root
 
@@ -106,7 +105,7 @@ def save_survivor(solution: Solution, changed: Mapping[str, str], results: Path)
     target = service if any(suite.name == service for suite in lab.suites) else lab.name
     folder = results.parent / f"{results.stem}-survivors" / f"{target}-{short_hash((solution.digest, changed))}"
     solution.write(changed, folder)
-    return f"{command()} test {target} --submission {shlex.quote(str(folder))} --world sim --for 2m"
+    return f"{command()} test {target} --submission {shell_words.quote(str(folder))} --world sim --for 2m"
 
 
 def try_all(jobs: Iterable[tuple[Label, MutantJob]], seeds: int, workers: int) -> Iterator[tuple[Label, MutantVerdict]]:

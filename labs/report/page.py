@@ -5,7 +5,6 @@ The traces are embedded as compressed base64 text.
 
 import gzip
 import re
-import shlex
 from base64 import b64encode
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -23,7 +22,7 @@ from labs.scoring.failure_headlines import headline, unimplemented_headline
 from labs.scoring.results import HINT_PREFIX, rules_line
 from labs.scoring.server_errors import with_server_error
 from labs.story.build_story import Story, story_of
-from labs.support import compressed, explanation_errors
+from labs.support import compressed, explanation_errors, shell_words
 from labs.support.html import render
 from labs.support.paths import HARNESS_FOLDER, command, display_path
 from labs.traces import deferred, events, inside_record, state_table_builder
@@ -143,11 +142,11 @@ def sections_of(reported_tests: Iterable[ReportedTest], course: Course | None) -
         limit = MAX_TOTAL_TRACE_BYTES if reported.failure else MAX_PASSED_TRACE_BYTES
         if reported.deferred:
             section.problem = "There is no diagram yet. If your code has not changed since this run, you can make one:"
-            section.command = f"{command()} show {shlex.quote(display_path(reported.deferred))}"
+            section.command = f"{command()} show {shell_words.quote(display_path(reported.deferred))}"
         elif reported.trace is None:
             section.problem = "There is no diagram, because this run left no trace."
         elif used_bytes + size > limit:
-            section.command = f"{command()} show {shlex.quote(display_path(reported.trace))}"
+            section.command = f"{command()} show {shell_words.quote(display_path(reported.trace))}"
         else:
             used_bytes += size
             try:
@@ -181,7 +180,7 @@ def _add_inside(section: Section, folder: Path) -> None:
     if status is None:
         if (folder / deferred.FILE).exists():
             section.inside_problem = "This command adds your code, variables and prints to each row:"
-            section.inside_command = f"{command()} show {shlex.quote(display_path(folder))}"
+            section.inside_command = f"{command()} show {shell_words.quote(display_path(folder))}"
     elif status.problem:
         section.inside_problem = f"{status.problem} Run the test again:" if status.command else status.problem
         section.inside_command = status.command

@@ -1,6 +1,5 @@
 """Let plain pytest collect the same graded tests as `lab test`. `discovery` and `selection` decide which these are."""
 
-import shlex
 from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple, TypeGuard
@@ -13,6 +12,7 @@ from labs.catalogue.selection import check_path_in_course, default_labs, is_in_c
 from labs.cluster.grading import grading_info_of
 from labs.course import Course
 from labs.runner.options import TestOptions
+from labs.support import shell_words
 from labs.support.exit_status import BadUsage
 from labs.support.paths import HARNESS_FOLDER, command, display_path, is_checkout, root
 
@@ -87,9 +87,9 @@ class SelectionHooks:
             if lab.name in usual or test.is_own():
                 continue
             if lab.optional:
-                reason = f"{lab.name} is optional. To run it: pytest {shlex.quote(display_path(lab.tests))}"
+                reason = f"{lab.name} is optional. To run it: pytest {shell_words.quote(display_path(lab.tests))}"
             else:
-                folder = shlex.quote(display_path(submission))
+                folder = shell_words.quote(display_path(submission))
                 reason = f"you have no {lab.name} yet. To begin: {command()} new {lab.name} {folder}"
             item.add_marker(pytest.mark.skip(reason=reason))
 
@@ -124,7 +124,7 @@ def _refuse_replaced(course: Course, target: _Target) -> None:
         if new_test and target.path in suite.files:
             raise BadUsage(
                 f"this course has its own version of {new_test.name}. "
-                f"Run {shlex.quote(display_path(new_test.file))}::{new_test.name}"
+                f"Run {shell_words.quote(f'{display_path(new_test.file)}::{new_test.name}')}"
             )
 
 

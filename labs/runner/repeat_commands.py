@@ -1,11 +1,11 @@
 """The commands with which a user repeats a run of a test."""
 
-import shlex
 from dataclasses import replace
 from pathlib import Path
 
 from labs.catalogue.graded_item import GradedItem, World
 from labs.runner.options import TestOptions
+from labs.support import shell_words
 from labs.support.paths import command, display_path
 
 
@@ -23,11 +23,15 @@ def search(item: GradedItem, options: TestOptions) -> str:
 
 def debug(item: GradedItem, options: TestOptions, seed: int) -> str:
     """Return the command that steps through a run."""
-    return f"{command()} debug {shlex.quote(item.key)} {_options(item, options, seed)}"
+    return f"{command()} debug {shell_words.quote(item.key)} {_options(item, options, seed)}"
 
 
 def _test_command(item: GradedItem, world: World) -> str:
-    where = shlex.quote(item.key) if item.is_own() or item.is_generated else f"{item.suite.name} -k {item.name}"
+    where = (
+        shell_words.quote(item.key)
+        if item.is_own() or item.is_generated
+        else f"{item.suite.name} -k {shell_words.quote(item.name)}"
+    )
     return f"{command()} test {where} --world {world}"
 
 
@@ -35,4 +39,4 @@ def _options(item: GradedItem, options: TestOptions, seed: int | None, *more: st
     """Return the options with which a command repeats the run of this seed. `more` names further options."""
     submission = Path(display_path(options.submission)) if options.submission else None
     options = replace(options, seed=seed, submission=submission, episode=item.episode or None)
-    return shlex.join(options.words("seed", "submission", "patience", *more, "episode"))
+    return shell_words.join(options.words("seed", "submission", "patience", *more, "episode"))

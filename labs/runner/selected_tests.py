@@ -1,7 +1,5 @@
 """The tests that the options of `lab test` select, and whether the submission can run them."""
 
-import shlex
-
 from labs.building.go_simulation_build import toolchain
 from labs.catalogue.course_overrides import load_course
 from labs.catalogue.discovery import warn_once
@@ -19,6 +17,7 @@ from labs.course.submission import (
 )
 from labs.runner.open_failures import tests_with_failed_runs
 from labs.runner.options import TestOptions
+from labs.support import shell_words
 from labs.support.exit_status import (
     BadUsage,
 )
@@ -57,7 +56,7 @@ def selected(options: TestOptions, search: bool = False) -> list[GradedItem]:
                 check_given_files(course, submission, suite.package)
                 raise BadUsage(
                     f"there is no {suite.package} in the submission {submission}. "
-                    f"To begin with it: {command()} new {suite.lab} {shlex.quote(str(submission))}"
+                    f"To begin with it: {command()} new {suite.lab} {shell_words.quote(str(submission))}"
                 )
             check_runnable(course, submission, suite.package, options.world, options.sandbox)
             if unused := unused_changes(course, submission, suite.package):

@@ -12,7 +12,7 @@ from labs.cluster.outcome import TEST_LOG
 from labs.scoring.failure_headlines import headline
 from labs.scoring.results import HINT_PREFIX, Attempt, Failure, cited_rules, quoted_rule
 from labs.story.printed_lines import Prints
-from labs.support.paths import display_path, root
+from labs.support.paths import command, display_path, root
 
 INDENT: Final = "  "
 HANGING_INDENT: Final = 4
@@ -169,6 +169,8 @@ def _rows(console: Console, text: str, style: str = "", indent: str = INDENT) ->
 
 def _wrapped(console: Console, line: str, width: int) -> list[str]:
     """Wrap a line. If it is indented, as in a stack, its further rows are indented more."""
+    if line.startswith(f"{command()} "):  # a command with line breaks could not be copied
+        return [line]
     first, *rest = (row.plain for row in Text(line).wrap(console, width))
     depth = len(line) - len(line.lstrip(" "))
     if not rest or not depth:

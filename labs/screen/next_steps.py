@@ -1,7 +1,6 @@
-"""The advice and the commands at the end of `lab test`. Each command follows a label, such as `replay`."""
+"""The advice and the commands at the end of `lab test`. Each command ends its line, after a label such as `replay`."""
 
 import os
-import shlex
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import cached_property
@@ -17,6 +16,7 @@ from labs.runner import repeat_commands
 from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions
 from labs.scoring.results import SEED_SEARCH_HINT, Failure
+from labs.support import shell_words
 from labs.support.paths import command, display_path
 
 RACE_HINT: Final = "The simulation cannot see data races. To look for them:"
@@ -41,13 +41,13 @@ class NextSteps:
         return [Text(f"replay  {failure.replay}", "bold")] if failure.replay else []
 
     def main_commands(self, failure: Failure, folder: Path) -> list[Text]:
-        """Return two lines: the replay, and where to see more. `folder` is that of the run."""
-        more = self._show(folder)
+        """Return the replay, and the commands that show more. `folder` is that of the run."""
+        lines = [*self.replay(failure), Text(f"more    {self._show(folder)}")]
         if failure.search:
-            more += f"   or, to find a seed that fails:   {failure.search}"
+            lines.append(Text(f"or, to find a seed that fails: {failure.search}"))
         elif failure.debug and self._record.is_saved:
-            more += f"   or   {command()} debug"
-        return [*self.replay(failure), Text(f"more    {more}")]
+            lines.append(Text(f"or      {command()} debug"))
+        return lines
 
     def all_commands(self, test: GradedItem, failure: Failure, world: str, folder: Path) -> list[Text]:
         """Return the lines for the details: the files of a failure, and each command that can show more about it."""
@@ -68,7 +68,7 @@ class NextSteps:
     def _show(self, folder: Path) -> str:
         if self._record.is_saved:
             return f"{command()} show"
-        return f"{command()} show {shlex.quote(display_path(folder))}"  # the plain command would take another run
+        return f"{command()} show {shell_words.quote(display_path(folder))}"  # the plain command would take another run
 
     def suite(self, suite: Suite) -> Text:
         """Return the command that tests a service."""
@@ -154,4 +154,4 @@ class NextSteps:
             words += options.words("sandbox", "reference")
         elif world:
             words += ["--world", world]
-        return f"{command()} test {shlex.join([*targets, *words])}"
+        return f"{command()} test {shell_words.join([*targets, *words])}"

@@ -1,6 +1,5 @@
 """What `lab test` tells a student about the state of the repository."""
 
-import shlex
 import shutil
 import sys
 from collections.abc import Iterator, Sequence
@@ -12,6 +11,7 @@ from labs.course.manifest import Lab
 from labs.course.submission import has_python
 from labs.starter.official_files import describe_changes
 from labs.starter.submission_skeleton import outdated_skeleton
+from labs.support import shell_words
 from labs.support.exit_status import BadUsage
 from labs.support.files import all_files
 from labs.support.paths import command, root
@@ -37,7 +37,7 @@ def _notices(course: Course, targets: Sequence[str], mine: Path | None) -> Itera
         yield f"Warning: git has left a conflict in {min(conflicted)}. Run: {command()} update"
     for lab in _labs(course, targets):
         if not lab_switch.is_off(mine / lab.package) and outdated_skeleton(course, lab, mine):
-            renew = f"{command()} new {lab.name} {shlex.quote(str(mine))}"
+            renew = f"{command()} new {lab.name} {shell_words.quote(str(mine))}"
             yield f"{lab.name} has a newer skeleton. Unless your partner has begun it, run: {renew}"
         for lower in course.used_labs(lab.package)[1:]:
             if has_python(root() / lower.package) and has_python(mine / lab.package):
@@ -60,14 +60,14 @@ def _choice_of_solution(lab: Lab, lower: Lab, mine: Path) -> Iterator[str]:
         yield f"{lab.name} uses the given {lower.name}. To use yours: {lab_switch.command_on(own)}"
         tracked = git.tracked(own)
         if tracked and SWITCHED_OFF_FILE not in tracked:
-            yield f"Warning: git does not know of the switch yet. Run: git add {shlex.quote(str(own))}"
+            yield f"Warning: git does not know of the switch yet. Run: git add {shell_words.quote(str(own))}"
     elif has_python(own):
         if (own / lab_switch.INIT_FILE).is_file():  # otherwise the runner says how to restore it
             yield f"{lab.name} uses your {lower.name}. To use the given one: {lab_switch.command_off(own)}"
     # Python would import a folder without code as an empty package. If a partner has moved the code away, git leaves
     # one with only `__pycache__` behind.
     elif all_files(own):
-        switch = shlex.join(["touch", str(own / SWITCHED_OFF_FILE)])
+        switch = shell_words.join(["touch", str(own / SWITCHED_OFF_FILE)])
         raise BadUsage(f"{own} has no code, but hides the given {lower.name}. To use that, run: {switch}")
     else:
         shutil.rmtree(own, ignore_errors=True)

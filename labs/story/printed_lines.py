@@ -4,7 +4,6 @@ The screen shows the last few lines below the story. With `-s`, the lines stand 
 """
 
 import heapq
-import shlex
 from collections.abc import Sequence
 from operator import itemgetter
 from pathlib import Path
@@ -14,6 +13,7 @@ from common import task_bugs
 from labs.cluster.log_warnings import WARNING
 from labs.course.given_files import original_paths
 from labs.story.lines import Line, rows_by_line
+from labs.support import shell_words
 from labs.support.paths import command, display_path
 from labs.support.text import pluralize, printable_line
 from labs.traces.events import Event, has_gap
@@ -83,7 +83,7 @@ class Prints(NamedTuple):
             parts.append(f"{pluralize(self.later, 'line')} printed after the failure")
         rows = [] if self.is_whole else ["The middle of this long run was not recorded, and neither were its prints."]
         if parts:
-            trace_command = f"{command()} trace {shlex.quote(display_path(folder))} --kind log"
+            trace_command = f"{command()} trace {shell_words.quote(display_path(folder))} --kind log"
             rows.append(f"To see {' and '.join(parts)}: {trace_command}")
         return rows
 

@@ -1,10 +1,11 @@
 """The folders of the project, in a checkout and in an installation by pip."""
 
 import os
-import shlex
 import sys
 from pathlib import Path
 from typing import Final
+
+from labs.support import shell_words
 
 HARNESS_FOLDER: Final = Path(__file__).parents[1]
 """The package `labs`, which is the harness."""
@@ -88,7 +89,7 @@ def command() -> str:
     if course := os.environ.get(COURSE_VARIABLE):
         edition = editions().get(Path(course))
         words += ["--edition", edition] if edition else ["--course", display_path(Path(course))]
-    return shlex.join(words)
+    return shell_words.join(words)
 
 
 def display_path(path: Path) -> str:

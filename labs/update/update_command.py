@@ -1,7 +1,6 @@
 """The command `lab update`."""
 
 import os
-import shlex
 import shutil
 import subprocess
 import sys
@@ -10,6 +9,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
+from labs.support import shell_words
 from labs.support.exit_status import EXIT_FAILED, EXIT_PASSED, BadUsage
 from labs.support.files import copy
 from labs.support.paths import display_path, root
@@ -82,7 +82,7 @@ def _apply_with_backup(handout: Path, repository: Path) -> UpdateResult:
         shutil.rmtree(backup, ignore_errors=True)
         saved.rename(backup)
         script = os.path.join(os.path.relpath(repository), "lab")
-        print(f"To undo this: {shlex.join([script, 'update', display_path(backup)])}")
+        print(f"To undo this: {shell_words.join([script, 'update', display_path(backup)])}")
     else:
         shutil.rmtree(saved, ignore_errors=True)
     return changes

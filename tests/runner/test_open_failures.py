@@ -262,13 +262,13 @@ def test_the_folder_of_a_failure_is_protected_until_it_is_fixed(student):
     assert not open_failures.latest().open_folders
 
 
-@pytest.mark.parametrize(("can_save", "ending"), [(True, r"lab show +or .*lab debug"), (False, r"lab show \S+")])
+@pytest.mark.parametrize(("can_save", "ending"), [(True, r"lab show\nor .*lab debug"), (False, r"lab show \S+")])
 def test_plain_debug_is_offered_only_if_the_record_has_the_failure(student, can_save, ending):
     if not can_save:
         (student.folder / open_failures.RECORDS_FOLDER).touch()
     student.test(failing(1))
-    _, more = NextSteps(Options(course=COURSE), student.record).main_commands(student.attempt.failure, student.folder)
-    assert re.search(f"{ending}$", more.plain)
+    _, *more = NextSteps(Options(course=COURSE), student.record).main_commands(student.attempt.failure, student.folder)
+    assert re.search(f"{ending}$", "\n".join(map(str, more)))
 
 
 def test_an_edit_changes_the_version_of_its_service_and_of_those_above(tmp_path):

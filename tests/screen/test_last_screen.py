@@ -130,7 +130,7 @@ def test_only_a_single_rule_is_quoted(show, rules, text):
 
 
 @pytest.mark.parametrize("world", ["sim", "process"])
-def test_the_progress_and_the_commands_take_two_lines_each(show, world):
+def test_the_progress_takes_two_lines_and_each_command_one(show, world):
     show("lab1", in_stages(4, 6, 8), world=world, submission=GO)
     show.code = "second"
     failure = {"search": "./lab test --for 2m" if world == "process" else ""}
@@ -139,8 +139,13 @@ def test_the_progress_and_the_commands_take_two_lines_each(show, world):
     assert "fixed" in progress
     assert "newly failing" in progress
     assert [len(row) <= 80 for row in progress.splitlines()] == [True, True]
-    assert [row.split()[0] for row in commands.splitlines()] == ["replay", "more"]
+    assert [row.count("./lab ") for row in commands.splitlines()] == [1, 1, 1]
     assert commands.endswith("./lab test --for 2m" if world == "process" else "./lab debug")
+
+
+def test_a_long_command_in_a_message_stays_on_one_line(show):
+    command = "./lab test viewservice -k test_first_primary --world sim --seed 1 --submission 'my  own folder'"
+    assert f"\n{command}\n" in show("lab1", in_stages(1), {"message": f"For a pdb prompt:\n{command}"})
 
 
 def test_under_a_watch_the_same_screen_goes_to_a_file_and_so_do_the_details(show, tmp_path):

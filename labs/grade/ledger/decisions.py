@@ -5,7 +5,6 @@ suggested command can be tried on a ledger before it is printed.
 This module has no clock and no IO.
 """
 
-import shlex
 from collections.abc import Iterable, Mapping
 
 from msgspec.structs import replace
@@ -14,6 +13,7 @@ from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.facts import Adjustment, Corrected, Deadline, Extension, HandedIn, Work, reason_key
 from labs.grade.ledger.grades import Grade
 from labs.scoring.results import Points
+from labs.support import shell_words
 
 
 def correction(ledger: Ledger, new: list[Adjustment], time: float, confirms: bool = True) -> Corrected:
@@ -61,7 +61,7 @@ def with_teammates(students: Iterable[str], grades: Mapping[str, Grade]) -> tupl
 
 def option(name: str, value: object) -> str:
     """Return an option as a shell needs it."""
-    return f"--{name} {shlex.quote(str(value))}"
+    return f"--{name} {shell_words.quote(str(value))}"
 
 
 def correction_options(adjustment: Adjustment, maximum: Points) -> str:

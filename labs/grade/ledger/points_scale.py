@@ -4,7 +4,6 @@ All grades of a folder use one scale, also if the tests have changed since. Only
 """
 
 import os
-import shlex
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -18,6 +17,7 @@ from labs.grade.ledger.journal import now
 from labs.grade.ledger.old_suites import RELEASED_SIZES
 from labs.grade.ledger.suggested_commands import CommandBuilder
 from labs.scoring.results import Attempt, Points
+from labs.support import shell_words
 from labs.support.exit_status import BadUsage
 from labs.support.moved_names import FORMER_TITLES
 from labs.support.paths import display_path, root
@@ -77,7 +77,7 @@ def check_same(course: Course, stored: JournalHeader, asked: JournalHeader, comm
     hidden = asked.selection.hidden if asked.selection else None
     had_hidden_tests = any(is_hidden(test) for test in stored.settings.tests)
     if stored.settings != settings and hidden and not had_hidden_tests:
-        again = commands.regrade(f"--tests {shlex.quote(display_path(Path(hidden)))}")
+        again = commands.regrade(f"--tests {shell_words.quote(display_path(Path(hidden)))}")
         raise BadUsage(f"{out} was graded without these hidden tests. To add them for the whole class: {again}")
     if stored.settings != settings:
         raise BadUsage(

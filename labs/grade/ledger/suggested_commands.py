@@ -1,10 +1,9 @@
 """The commands that `lab grade` and `lab regrade` suggest. Each can be typed as it is printed."""
 
-import shlex
 from pathlib import Path
 from typing import NamedTuple
 
-from labs.support import paths
+from labs.support import paths, shell_words
 
 
 class CommandBuilder(NamedTuple):
@@ -28,7 +27,7 @@ class CommandBuilder(NamedTuple):
     @property
     def _folder(self) -> str:
         folder = paths.display_path(self.out)
-        return shlex.quote(f"./{folder}" if folder.startswith("-") else folder)
+        return shell_words.quote(f"./{folder}" if folder.startswith("-") else folder)
 
     def _line(self, *words: str) -> str:
         line = " ".join(word for word in (paths.command(), *words) if word)

@@ -1,11 +1,11 @@
 """The commands with which a student repeats a graded test. They are for a handout, where the code is in `mine`."""
 
-import shlex
 from dataclasses import replace
 
 from labs.runner.options import TestOptions
 from labs.sandbox.limits import Limits
 from labs.scoring.results import Attempt
+from labs.support import shell_words
 
 
 def replay_command(options: TestOptions, attempt: Attempt) -> str:
@@ -43,4 +43,4 @@ def _changed_limits(text: str) -> str:
 
 def _command(attempt: Attempt, words: list[str]) -> str:
     name = attempt.test.rpartition("::")[2]
-    return shlex.join(["./lab", "test", f"{attempt.suite}::{name}", *words, "--submission", "mine"])
+    return shell_words.join(["./lab", "test", f"{attempt.suite}::{name}", *words, "--submission", "mine"])
