@@ -2,6 +2,7 @@
 
 Each page starts with skeletons in `mine`. A command must succeed, or show that it has begun its work. A long one is
 interrupted then. If a page needs a file that the reader would have, add it to `BLANKS` and `prepare`.
+`test_pasting.py` checks that the commands of all pages mean the same in zsh and bash.
 """
 
 import os
@@ -21,6 +22,7 @@ from labs.handout import handout
 from labs.handout.new_lab import new_lab
 from tests import programs
 from tests.commands import ROOT, forked, planted
+from tests.docs.shells import CODE
 from tests.update.repositories import commit
 
 pytestmark = pytest.mark.slow
@@ -28,7 +30,6 @@ pytestmark = pytest.mark.slow
 
 GUIDES = ("README.md", "examples/*/README.md", "docs/students/*.md")
 PAGES = {"checkout": (*GUIDES, "lab?_*/*.md"), "python": (*GUIDES, "mine/*/*.md"), "go": ("README.md",)}
-CODE = re.compile(r"(?ms)^ *```(\w*)[^\n]*\n(.*?)^ *```$|`([^`]+)`")
 COMMAND = re.compile(r"(\w+=\S+ )*(\./lab|\.venv/bin/(?!python$)|(lab|cd|git|go|mypy|node|pip|pytest|python3?)\s)")
 SAVED_FILE = re.compile(r"(?s)Save this[^`]* as `(\S+)`.*?```python\n(.*?)```")
 SKIPPED = re.compile(r"lab check( |$)|lab manual$|pip install |pip wheel |^git pull |^go (test|env -w|1\.\d+)$")
@@ -64,7 +65,7 @@ INTERRUPTED = re.compile(r"\nKeyboardInterrupt|\nTypeError: expected a message a
 def commands_in(text):
     """Yield the commands of a page. A shell block that does not call `lab` is one command."""
     for language, block, inline in CODE.findall(text):
-        code = re.sub(r"(?m)(^| +)#.*", "", block).strip()
+        code = block.strip()
         if language in ("sh", "bash"):
             yield from filter(None, map(str.strip, code.splitlines())) if "./lab" in code else [code]
         elif COMMAND.match(inline):
@@ -174,7 +175,7 @@ def test_every_documented_command_runs(place, tmp_path):
         programs.missing(f"the pages that need {' and '.join(missing)} were left out")
 
 
-@pytest.mark.parametrize("page", ["Run `./lab test raft::Z`.", "```sh\n./lab show --nothing  # why\n```", "`lab tset`"])
+@pytest.mark.parametrize("page", ["Run `./lab test raft::Z`.", "```sh\n./lab doctor  # why\n```", "`lab tset`"])
 def test_a_wrong_command_is_noticed(page):
     (line,) = commands_in(page)
     assert "exit status 2" in run(ROOT, completed(line))

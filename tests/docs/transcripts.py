@@ -6,8 +6,9 @@ A `console` block contains commands, each after a `$`, with their output. A line
 
 Times and the numbers of steps and messages may differ, because every change of the reference solution changes them.
 
-    python -m tests.docs.transcripts            print the commands whose output differs in other ways
-    python -m tests.docs.transcripts --write    also update the times and numbers on the page
+This prints the commands whose output differs in other ways. With `--write`, it also updates the numbers on the page:
+
+    python -m tests.docs.transcripts
 """
 
 import os
