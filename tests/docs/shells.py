@@ -25,10 +25,11 @@ AS_WRITTEN = "bash --norc --noprofile -f +B"
 INTERACTIVE = ("bash --norc --noprofile --noediting -O failglob -i", "zsh -f +o zle +o promptcr +o promptsp -i")
 
 _SET_UP = r"""PS1= PS2=; exec 9>&1 2>&1
-function record { local IFS=$'\037'; printf '\002%s\003' "$*" >&9; }
+function record { local IFS=$'\037'; local call="$*"; printf '\002%s\003' "${call//$'\n'/ }" >&9; }
 function mktemp { echo net; }
 function home/lab/bin/pip { record pip "$@"; }
 """
+"""A record has no line break, at which bash would flush it. So the records of a pipeline cannot get mixed."""
 _NEXT = "\nprintf '\\001'\n"
 _CALL = re.compile("\x02(.*?)\x03", re.DOTALL)
 _REMARK = re.compile(r"\S  +[^\s\\]")
