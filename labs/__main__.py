@@ -1,5 +1,6 @@
 """The start of the `lab` command, and of `python -m labs`. Ctrl-C at any moment ends it without a traceback."""
 
+import atexit
 import gc
 import math
 import os
@@ -84,6 +85,7 @@ def _report_end_of_cpu_time() -> None:
         os._exit(EXIT_INCONCLUSIVE)
 
     signal.signal(signal.SIGXCPU, end)
+    atexit.register(signal.signal, signal.SIGXCPU, signal.SIG_IGN)  # Python drops our handler while it exits
     if limit.value <= 1:  # no soft limit fits below it, so use a timer
         signal.signal(signal.SIGPROF, end)
         signal.setitimer(signal.ITIMER_PROF, max(0.01, 0.9 - time.process_time()))

@@ -12,6 +12,7 @@ from typing import Any, Final, TypeVar
 
 from common import platforms
 from labs.processes import process_control
+from labs.support import awake_clock
 from labs.support.exit_status import BadUsage
 from labs.support.text import printable_line, truncate_middle
 
@@ -22,7 +23,7 @@ MAX_CPU_SECONDS: Final = 30
 MAX_EXTRA_MEMORY_BYTES: Final = 2**30
 """The bytes that the process may add to the memory that it inherits."""
 WALL_CLOCK_TIMEOUT: Final = 600
-"""The limit on the real time of the process. It is high, because the machine may be busy."""
+"""The limit on the time of the process, on `awake_clock`. It is high, because the machine may be busy."""
 MACHINE_ERRORS: Final = (errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EIO, errno.ENFILE)
 
 
@@ -58,6 +59,8 @@ def run_with_limits(work: Callable[..., T], *arguments: object) -> T:
     process.start()
     sender.close()
     try:
+        if not any(map(receiver.poll, awake_clock.timeouts(WALL_CLOCK_TIMEOUT))):
+            process.kill()  # this closes the pipe
         result, error = receiver.recv()
     except EOFError:
         result = None
@@ -75,7 +78,6 @@ def _run(sender: Connection, work: Callable[..., object], arguments: tuple[Any, 
     try:
         signal.signal(signal.SIGINT, signal.SIG_IGN)  # on Ctrl-C, the grader ends this process itself
         process_control.die_with_parent(os.getppid())
-        signal.alarm(WALL_CLOCK_TIMEOUT)
         process_control.lower_limits(
             {resource.RLIMIT_CPU: MAX_CPU_SECONDS, **platforms.memory_limits(MAX_EXTRA_MEMORY_BYTES)}
         )

@@ -20,7 +20,14 @@ import click
 from labs.cli import course_commands, debugging_commands, grading_commands, maintainer_commands, student_commands  # noqa: F401 (importing these modules adds their commands to `lab`)
 from labs.cli.root_command import lab
 from labs.support.disk_space import DISK_FULL_ERRNOS, DiskFull
-from labs.support.exit_status import EXIT_BAD_USAGE, EXIT_INCONCLUSIVE, EXIT_INTERRUPTED, BadUsage, redirect_to_devnull
+from labs.support.exit_status import (
+    EXIT_BAD_USAGE,
+    EXIT_INCONCLUSIVE,
+    EXIT_INTERRUPTED,
+    BadUsage,
+    FilesRemoved,
+    redirect_to_devnull,
+)
 from labs.support.paths import HARNESS_FOLDER
 
 __all__ = ["lab", "main"]
@@ -63,7 +70,7 @@ def main() -> NoReturn:
         _fail(str(error))
     except (click.Abort, KeyboardInterrupt):
         sys.exit(EXIT_INTERRUPTED)
-    except DiskFull as error:
+    except (DiskFull, FilesRemoved) as error:
         _flush_or_discard_output()
         _fail(str(error), EXIT_INCONCLUSIVE)
     except OSError as error:

@@ -68,6 +68,8 @@ class ProcessDetails(msgspec.Struct, frozen=True, omit_defaults=True):
     """Whether the test failed after a long wait. A second run would then keep the user waiting, too."""
     advice: str = "Try again when the machine is less busy."
     """What the user can do if the test stays inconclusive."""
+    was_killed: bool = False
+    """Whether a process of the solution was killed, and not by the harness."""
     is_reproduced: bool = False
     """Whether the test has failed like this in each run, and in more than one."""
     rerun_note: str = ""
@@ -77,8 +79,8 @@ class ProcessDetails(msgspec.Struct, frozen=True, omit_defaults=True):
 class Outcome(msgspec.Struct, frozen=True, omit_defaults=True):
     """The result of a test with one seed.
 
-    That is usually one run. The episodes of a sweep are `summed_up` in one outcome. Of several tries on a busy
-    machine, the last one counts.
+    That is usually one run. The episodes of a sweep are `summed_up` in one outcome. If a seed needs several
+    tries, as on a busy machine, the last one counts.
     """
 
     seed: int

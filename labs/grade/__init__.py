@@ -27,5 +27,5 @@ How it works, and why:
 * Archives are not trusted: only plain files and folders are written, within limits, and links are left out.
 * Tests mostly wait, so many submissions are graded at the same time. Starting several test processes for a submission
   takes extra CPU time, so this is only done if there are few submissions.
-* A test without a verdict, because the machine was too busy, runs again at the end while no other test runs.
+* A test without a verdict, as on a busy machine, runs again at the end while no other test runs.
 """

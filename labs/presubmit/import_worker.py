@@ -18,7 +18,7 @@ from contextlib import contextmanager
 from importlib import machinery
 from pathlib import Path
 from types import CodeType, ModuleType
-from typing import ClassVar, Final, NoReturn
+from typing import ClassVar, Final
 
 import msgspec
 
@@ -30,6 +30,7 @@ from labs.presubmit.worker_protocol import ImportReport
 from labs.sandbox.confine import SandboxSettings
 from labs.sandbox.jail import Jail
 from labs.sandbox.policy import original_paths
+from labs.support import awake_clock
 from labs.support.text import printable
 
 _BUILTINS: Final = frozenset(vars(builtins))
@@ -86,8 +87,9 @@ class _Trial:
 
     @contextmanager
     def _attempt(self) -> Iterator[None]:
-        signal.signal(signal.SIGALRM, self._give_up)
-        signal.setitimer(signal.ITIMER_REAL, self._seconds)
+        deadline = awake_clock.now() + self._seconds
+        signal.signal(signal.SIGALRM, lambda *_: self._give_up_after(deadline))
+        signal.setitimer(signal.ITIMER_REAL, awake_clock.POLL_INTERVAL, awake_clock.POLL_INTERVAL)
         try:
             yield
         except BaseException as error:  # an import may even call sys.exit
@@ -95,7 +97,10 @@ class _Trial:
         finally:
             signal.setitimer(signal.ITIMER_REAL, 0)
 
-    def _give_up(self, *_: object) -> NoReturn:
+    def _give_up_after(self, deadline: float) -> None:
+        if awake_clock.now() < deadline:
+            return
+        signal.setitimer(signal.ITIMER_REAL, 0)
         raise TooSlow(f"the import has not ended after {self._seconds:g} seconds. Move this work into a function.")
 
     def _place(self, error: BaseException) -> str:

@@ -158,6 +158,10 @@ class ForkServerClient:
         self._descriptors: list[int] = []
         """The open files from messages that were received, but not processed yet."""
         self._is_ready = False
+        self.exit_codes: list[int] = []
+        """Those of the fork servers that were ready, and have ended although the harness has not closed them."""
+        self.import_exit_code: int | None = None
+        """The exit code of the latest fork server, if it has ended before it was ready."""
         self.shapes: list[Shape] = []
         """Descriptions of the solution's message types. Empty if the fork server has not imported the solution."""
 
@@ -172,7 +176,7 @@ class ForkServerClient:
         if self._process is None:
             if isinstance(self._failure, PackageNotImported):
                 raise self._failure
-            self._failure = None
+            self._failure = self.import_exit_code = None
             self._spawn()
         self._attach()
         ready = self._ready
@@ -327,7 +331,10 @@ class ForkServerClient:
             data = b""
         self._descriptors += descriptors
         if not data:
+            process = self._process
             self._shut_down("its fork server exited unexpectedly")
+            if process is not None and self._is_ready:
+                self.exit_codes.append(process.returncode)
             return
         *lines, self._received = (self._received + data).split(b"\n")
         for line in lines:
@@ -418,6 +425,7 @@ class ForkServerClient:
         waiting = list(self._answers.values())
         self._answers = {}
         if not self._is_ready:
+            self.import_exit_code = code
             self._failure = self._failure or self._never_ready(reason)
             if not self._ready.done():
                 self._ready.set_exception(self._failure)

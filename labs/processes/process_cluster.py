@@ -118,6 +118,11 @@ class ProcessCluster(Cluster):
         self.logs = self._root / "logs"
         self._logs = ClusterLogs(self.logs, self)
         self._fork_server = fork_server
+        self._earlier_fork_servers = len(fork_server.exit_codes)
+        self.has_lost_folders = False
+        """Whether the links or the logs were gone when the test ended."""
+        self.exit_codes: list[int] = []
+        """Those of the servers, and of an import, that have ended although the harness has not killed them."""
         self.net = self._make_net()
         self._servers: dict[str, Server] = {}
         self._tapped: dict[tuple[str, str], Tap] = {}
@@ -178,7 +183,14 @@ class ProcessCluster(Cluster):
                 self.shapes = self._fork_server.shapes or loaded_shapes()
         except PackageNotImported:
             self.not_loaded = True
+            if self._fork_server.import_exit_code is not None:
+                self.exit_codes.append(self._fork_server.import_exit_code)
             raise
+
+    @property
+    def fork_server_exit_codes(self) -> list[int]:
+        """See `ForkServerClient.exit_codes`. These are the ones since this test began."""
+        return self._fork_server.exit_codes[self._earlier_fork_servers :]
 
     async def close(self) -> None:
         """Cancel the test's tasks, kill all servers and delete all socket files. Calling this again does nothing.
@@ -187,6 +199,8 @@ class ProcessCluster(Cluster):
         """
         if self._closed:
             return
+        if self._is_trusted and not self._is_over:
+            self.has_lost_folders = not (self.net.exists() and self.logs.exists())
         self._is_over = True
         check_tasks, self._check_tasks = self._check_tasks, []
         for task in (*check_tasks, *self._spawned):
@@ -230,6 +244,7 @@ class ProcessCluster(Cluster):
     def save_history(self, even_if_empty: bool = False) -> None:
         """Write the history into the run's folder. For a lab with its own check, also write the test's requests."""
         assert self.folder is not None
+        self.folder.mkdir(parents=True, exist_ok=True)  # it may have been removed
         if self.history or self.rules.check or even_if_empty:
             self.history.write(self.folder / HISTORY_FILE)
         if self.rules.check:
@@ -314,6 +329,7 @@ class ProcessCluster(Cluster):
         """Called when a server's process has ended. Record a crash, unless the harness has killed the process."""
         if process.killed:
             return
+        self.exit_codes.append(process.code or 0)
         try:
             self._logs.follow(name)
             self.record("crash", name, text=process.how or "")

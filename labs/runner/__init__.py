@@ -21,7 +21,7 @@ A whole run:
 * `run_suites`: Builds the submission and runs all cases of `lab test`. Its result is a `finished_run`.
 * `active_run`: The folder, the sandbox and the runner of a run in progress.
 * `dispatcher`: Runs cases side by side, each in a `forked_worker`. `worker_counts` says how many.
-* `disk_check`: Stops a run if the disk is full, and prunes `runs`.
+* `disk_check`: Stops a run if the disk is full or its files are removed, and prunes `runs`.
 * `explanation`: Explains the first failure. `lower_services` finds facts about the services below it.
 * `open_failures`: The record of each test's last result, and of the failures that are not fixed yet.
   `code_versions` tells it whether the code has changed.
@@ -42,8 +42,8 @@ How it works, and why:
   the files of its last run are kept.
 * Tests with real processes mostly wait, so several of them run at the same time on each core. While cores are idle,
   more are started.
-* If a test fails on a busy machine, it is repeated while no other test runs. Some failures count at once, because a
-  busy machine cannot cause them: a history that is not linearizable, or a server that stopped by itself.
+* `labs/machine/blame.py` decides whether a failure counts. After an interruption, the test is simply repeated. After a
+  failure on a busy machine, it is repeated while no other test runs.
 * Recording all messages needs a proxy (a "tap") on every link, which costs CPU time. So tests first run without
   taps, and a test that failed runs once more with taps. The second run does not change the result. A test that
   hung does not run again: the lines at which its servers wait explain it.

@@ -13,14 +13,14 @@ from typing import TYPE_CHECKING, Literal
 
 from msgspec import structs
 
-from labs.machine import available_resources, machine_limits
+from labs.machine import available_resources, blame
 from labs.processes import leftovers
 from labs.runner.attempts import attempt_of
 from labs.runner.kept_files import PassedFiles
 from labs.runner.one_test import Runner
 from labs.runner.options import TestOptions
 from labs.runner.parametrization import Case
-from labs.runner.retries import blamed_on_limit
+from labs.runner.retries import excused
 from labs.runner.run_events import Listener, ignore
 from labs.scoring.results import Attempt
 from labs.support.run_folders import Run, RunLock
@@ -125,9 +125,7 @@ class ActiveRun:
     def broken_attempt(self, case: Case, message: str, status: Literal["error", "inconclusive"] = "error") -> Attempt:
         """Return the result of a case for which `attempt` has not returned. `message` says why."""
         outcome = replace(case, folder=self.run.folder).without_run(status, message)  # its own files may be incomplete
-        if limit := machine_limits.explain(message):
-            outcome = blamed_on_limit(outcome, limit)
-        attempt = attempt_of(case, self.options, [outcome])
+        attempt = attempt_of(case, self.options, [excused(outcome, blame.excuse_for_error(message))])
         return structs.replace(attempt, runs=attempt.undecided, failed_seeds=[])  # no seed is known to fail
 
     def close(self) -> None:

@@ -8,7 +8,7 @@ from labs.catalogue.graded_item import World
 from labs.cluster.outcome import Outcome
 from labs.course.submission import SubmissionCommand, commands
 from labs.go.simulated_program import GoProgram
-from labs.machine import machine_limits
+from labs.machine import blame
 from labs.processes.launcher import Launcher
 from labs.runner.options import TestOptions
 from labs.runner.parametrization import Case
@@ -59,7 +59,7 @@ class ProgramCache:
             self._known[package, world] = self._build(package, world, announce)
         return self._known[package, world]
 
-    def _build(self, package: str, world: World, announce: ProgressCallback) -> Program:
+    def _build(self, package: str, world: World, announce: ProgressCallback, kills_before: int = 0) -> Program:
         options = self._options
         command = _command(options, package)
         if command is None:
@@ -70,9 +70,12 @@ class ProgramCache:
                 return program._replace(simulated=simulated_program(options, package, announce))
             built = self._launcher.build(command, options.builds, options.race, announce) if command.build else command
         except (BuildFailed, NotBuilt) as error:
-            if limit := machine_limits.explain(error, command.language):
+            if excuse := blame.excuse_for_error(error, command.language):
                 beginning = "\n".join(str(error).splitlines()[:MAX_QUOTED_LINES])
-                return Program(error=f"{limit}\nThis happened: {beginning}", has_verdict=False)
+                return Program(error=f"{excuse.reason}\nThis happened: {beginning}", has_verdict=False)
+            if not options.sandbox and blame.excuses_build(error, kills_before):
+                announce("the build was killed, and starts again")
+                return self._build(package, world, announce, kills_before + 1)
             return Program(error=str(error), has_verdict=isinstance(error, BuildFailed))
         warning = "" if command.kit else diagnosis.warning(built)
         return program._replace(command=built, warning=warning, parameters=command.parameters())

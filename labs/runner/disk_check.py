@@ -1,21 +1,25 @@
-"""Stop `lab test` if the disk is full, and delete old files in `runs` during and after the tests.
+"""Stop `lab test` if the disk is full or its files are removed, and delete old files in `runs`.
 
-A full disk can make anything fail: a server that writes to its log, a trace, a build, or pytest itself. None of these
+Either can make anything fail: a server that writes to its log, a trace, a build, or pytest itself. None of these
 failures says anything about the solution. So they are neither shown nor recorded, and the user gets one line instead.
 
-In grading, nothing stops: a submission may fill its own disk, and its other tests still have to run.
+In grading, a full disk stops nothing: a submission may fill its own disk, and its other tests still have to run.
 """
 
+import os
+import sys
 import time
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
 from labs.building import build_cache
 from labs.runner.options import TestOptions
-from labs.scoring.results import Attempt
+from labs.scoring.results import ATTEMPTS_FILE, Attempt
 from labs.support import disk_space, run_pruning
 from labs.support.disk_space import DiskFull
-from labs.support.paths import runs_folder
+from labs.support.exit_status import FilesRemoved
+from labs.support.paths import display_path, runs_folder
 from labs.support.run_folders import check_writable
 
 PRUNE_INTERVAL: Final = 10.0
@@ -33,6 +37,17 @@ def check_space(options: TestOptions) -> None:
         if not options.out:
             run_pruning.prune(runs_folder())
         disk_space.check(options.out or runs_folder())
+
+
+def check_files(run: Path, code: Iterable[Path] = ()) -> None:
+    """Raise `FilesRemoved` if a run has lost its folder, its Python, or one of the folders with the servers' `code`.
+
+    The file of attempts stands for the run's folder, because each test would make the folder itself again.
+    """
+    for path in (run / ATTEMPTS_FILE, Path(sys.executable), *code):
+        if not os.path.exists(path):
+            name = display_path(run if path.name == ATTEMPTS_FILE else path)
+            raise FilesRemoved(f"{name} was removed while the tests ran, so they have no verdict. Run them again")
 
 
 def check_attempt(options: TestOptions, attempt: Attempt) -> None:

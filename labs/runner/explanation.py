@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from labs.machine import machine_limits
+from labs.machine import blame
 from labs.runner.finished_run import FinishedRun
 from labs.runner.lower_services import lower_fact
 from labs.runner.open_failures import Record
@@ -31,12 +31,13 @@ The arguments are the id of the test, its failure, and a function that shows the
 """
 MAX_QUICK_REPORT_BYTES: Final = 4 * 1024**2
 """A report on traces of this many bytes takes about two seconds to write."""
+_WITHOUT_EVIDENCE: Final = ("machine limit", "interrupted")
 _EXPLAINING: Final = "explaining the failure"
 
 
 def explain(run: FinishedRun, record: Record, simplify: Simplifier | None, width: int, notify: Listener) -> FinishedRun:
     """Return the run with its first failure explained, if it has one. A story is at most `width` characters wide."""
-    if not any(attempt.failure and attempt.failure.cause != "machine limit" for attempt in run.shown):
+    if all(attempt.failure is None or attempt.failure.cause in _WITHOUT_EVIDENCE for attempt in run.shown):
         return run
     explainer = _Explainer(run, record, notify)
     with suppress(KeyboardInterrupt):
@@ -102,9 +103,10 @@ class _Explainer:
             try:
                 yield
             except Exception as error:
-                if not (limit := machine_limits.explain(error)):
+                if excuse := blame.excuse_for_error(error):
+                    self._note(reached_limit=excuse.reason)
+                elif self._folder.exists():  # otherwise it was removed, which the command reports
                     raise
-                self._note(reached_limit=limit)
 
     def _look_for_simpler_run(self, simplify: Simplifier | None) -> None:
         attempt, original = self._run.failed[0], self._failure

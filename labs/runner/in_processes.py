@@ -3,6 +3,7 @@
 import gc
 import os
 import time
+from collections.abc import Sequence
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 from typing import Final
@@ -15,7 +16,7 @@ from labs.catalogue.graded_item import GradedItem
 from labs.cluster.outcome import Outcome, summed_up
 from labs.cluster.sweep_episode_loop import count_episodes, run_episodes, run_sweep
 from labs.course.submission import module_path
-from labs.machine import machine_limits
+from labs.machine import blame
 from labs.machine.load_monitor import wait_for_ports
 from labs.machine.load_throttle import LoadThrottle
 from labs.processes.launcher import Launcher
@@ -27,7 +28,7 @@ from labs.runner.failure_artifacts import header_of, verdict_of
 from labs.runner.kept_files import KeptFiles
 from labs.runner.options import TestOptions
 from labs.runner.parametrization import Case
-from labs.runner.process_run import ProcessRun
+from labs.runner.process_run import Circumstances, ProcessRun
 from labs.runner.run_events import Listener, ProgressMeter
 from labs.scoring.pass_rate import MAX_RUNS
 from labs.support.run_folders import RunLock
@@ -51,6 +52,7 @@ class ProcessRunner:
 
     def __init__(self, launcher: Launcher, programs: ProgramCache, options: TestOptions, lock: RunLock | None) -> None:
         self.options = options
+        self._is_graded = options.is_grading or options.sandbox
         self._recording_runs = 0
         """How many failed tests have run again to record all messages."""
         self._kept = KeptFiles()
@@ -91,10 +93,11 @@ class ProcessRunner:
             if outcome.process.has_hung:
                 note = "To see all messages between the servers, add --trace to the replay command."
                 outcome = outcome.with_process(rerun_note=note)
-            elif self._recording_runs < MAX_RECORDING_RERUNS:
+            elif self._recording_runs < MAX_RECORDING_RERUNS and not outcome.process.was_killed:
                 self._recording_runs += 1
                 with self._turn():
-                    again = self._once(item, seed, folder / events.RERUN_FOLDER, tap_all=True)
+                    circumstances = Circumstances(self._is_graded, shares_machine=False, kills_before=0)
+                    again = self._once(item, seed, folder / events.RERUN_FOLDER, True, circumstances)
                 outcome = retries.after_recording(outcome, again)
         warning = self._programs.get(item.suite.package, "process").warning
         if warning and self.options.sandbox and outcome.status != "passed":
@@ -123,21 +126,22 @@ class ProcessRunner:
         return replace(outcome, output=runs[-1].output)
 
     def _conclusively(self, item: GradedItem, seed: int, folder: Path) -> Outcome:
-        """Run the test once. If the machine may have made it fail, try again while no other test runs."""
-        tries = [self._try(item, seed, folder, alone=False)]
+        """Run the test once. If it fails with an excuse, try again."""
+        tries = [self._try(item, seed, folder, earlier=[])]
         while (outcome := retries.conclusion(tries)) is None:
             if retries.is_starved(tries[-1]):
                 time.sleep(RETRY_DELAY)
                 self._launcher.recover()
-            tries.append(self._try(item, seed, folder / f"again-{len(tries)}", alone=True))
+            tries.append(self._try(item, seed, folder / f"again-{len(tries)}", earlier=tries))
         return outcome
 
     def _turn(self, alone: bool = False) -> AbstractContextManager[None]:
         """Return a context manager that waits until a test may run. With `alone`, no other test runs meanwhile."""
         return nullcontext() if self._lock is None else self._lock.hold(alone)
 
-    def _try(self, item: GradedItem, seed: int, folder: Path, alone: bool) -> Outcome:
-        """Wait until the machine has room, and run the test once."""
+    def _try(self, item: GradedItem, seed: int, folder: Path, earlier: Sequence[Outcome]) -> Outcome:
+        """Wait until the machine has room, and run the test once. `earlier` are the tries so far."""
+        alone = retries.must_run_alone(earlier)
         with self._turn(alone):
             if self._launcher.shares_ports and not wait_for_ports():
                 return _undecided(
@@ -146,22 +150,23 @@ class ProcessRunner:
             LOAD_THROTTLE.wait()
             tap_all = self.options.record is True or item.has_episodes  # episodes need a tap on every link
             shares_machine = not alone or self.options.is_grading  # our lock does not stop other submissions
-            return self._once(item, seed, folder, tap_all, shares_machine)
+            kills = sum(each.process.was_killed for each in earlier)
+            return self._once(item, seed, folder, tap_all, Circumstances(self._is_graded, shares_machine, kills))
 
-    def _once(self, item: GradedItem, seed: int, folder: Path, tap_all: bool, shares_machine: bool = False) -> Outcome:
+    def _once(self, item: GradedItem, seed: int, folder: Path, tap_all: bool, circumstances: Circumstances) -> Outcome:
         """Run the test once. Its files count towards `Launcher.max_kept_bytes`, even after an exception."""
         try:
-            return run(self._run_in_cluster(item, seed, folder, tap_all, shares_machine))
+            return run(self._run_in_cluster(item, seed, folder, tap_all, circumstances))
         except Exception as error:
-            if not (limit := machine_limits.explain(error)):
+            if not (excuse := blame.excuse_for_error(error)):
                 raise
             self._launcher.fork_servers.close()  # the test's servers may still run
-            return retries.blamed_on_limit(_undecided(item, seed, folder, f"{type(error).__name__}: {error}"), limit)
+            return retries.excused(_undecided(item, seed, folder, f"{type(error).__name__}: {error}"), excuse)
         finally:
             self._kept.keep_if_there_is_room(folder, self._launcher.max_kept_bytes)
 
     async def _run_in_cluster(
-        self, item: GradedItem, seed: int, folder: Path, tap_all: bool, shares_machine: bool
+        self, item: GradedItem, seed: int, folder: Path, tap_all: bool, circumstances: Circumstances
     ) -> Outcome:
         """Run the test in a new cluster, and save its trace and its history."""
         options, package, trace = self.options, item.suite.package, folder / events.FILE
@@ -178,7 +183,7 @@ class ProcessRunner:
         cluster.language = program.language
         cluster.episode = item.episode
         try:
-            outcome = await ProcessRun(item, cluster, self._launcher, folder, shares_machine).run()
+            outcome = await ProcessRun(item, cluster, self._launcher, folder, circumstances).run()
             if outcome.status == "inconclusive" and (cluster.not_loaded or outcome.finding.cause == "machine limit"):
                 fork_server.reset()  # the machine may have kept it from starting properly
             recorder.add(verdict_of(item, outcome, cluster.recorded_until))
@@ -186,6 +191,8 @@ class ProcessRunner:
             recorder.close()
             # The `LoadMonitor` has stopped by now, so a slow disk cannot make the machine seem busy.
             cluster.save_history()
+        if not trace.exists():
+            return outcome
         if options.show_output:
             _, recorded = events.read(trace)
             outcome = replace(

@@ -6,7 +6,7 @@ from contextlib import nullcontext
 from labs.catalogue.course_overrides import course_tests
 from labs.cluster.outcome import Outcome
 from labs.course.submission import check_runnable
-from labs.machine import machine_limits
+from labs.machine import blame
 from labs.processes.launcher import Launcher
 from labs.runner import captured_output
 from labs.runner.attempts import attempt_of, deciding
@@ -16,7 +16,7 @@ from labs.runner.in_processes import ProcessRunner
 from labs.runner.in_simulation import SimRunner
 from labs.runner.options import TestOptions
 from labs.runner.parametrization import Case
-from labs.runner.retries import blamed_on_limit
+from labs.runner.retries import excused
 from labs.runner.run_events import Hung, Listener, Printed, ignore
 from labs.scoring.results import Attempt, RepeatStatus
 from labs.support.exit_status import BadUsage
@@ -58,9 +58,9 @@ class Runner:
             outcomes = self._outcomes(case, notify)
             repeat = self._repeat_if_essential(case, outcomes, notify)
         except Exception as error:
-            if not (limit := machine_limits.explain(error)):
+            if not (excuse := blame.excuse_for_error(error)):
                 raise
-            outcomes = [blamed_on_limit(case.without_run("error", str(error) or type(error).__name__), limit)]
+            outcomes = [excused(case.without_run("error", str(error) or type(error).__name__), excuse)]
             return attempt_of(case, self.options, outcomes, time.monotonic() - started)
         shown = deciding(outcomes)
         if self.options.is_grading and shown.finding.cause == "machine limit":
@@ -84,13 +84,13 @@ class Runner:
         """Return the outcome of a case that cannot run, or else None."""
         options, package = self.options, case.item.suite.package
         if self._reached_limit:  # the submission gets no grade, so its other tests would only waste time
-            return blamed_on_limit(case.without_run("error", ""), self._reached_limit)
+            return case.without_run("inconclusive", self._reached_limit, "machine limit")
         if options.submission is not None:
             try:
                 check_runnable(options.course, options.submission, package, case.world, options.sandbox)
             except BadUsage as error:
-                machine_limits.raise_if_reached(error, "go")  # `go env` may have failed
-                return case.without_run("error", str(error), "not loaded")
+                excuse = blame.excuse_for_error(error, "go")  # `go env` may have failed
+                return excused(case.without_run("error", str(error), "not loaded"), excuse)
         program = self.programs.get(package, case.world)
         return program.not_built(case) if program.error else None
 

@@ -20,15 +20,17 @@ from labs.cluster.final_state import query_final_state
 from labs.cluster.grading import GradedTest, NoStart
 from labs.cluster.outcome import Outcome, ProcessDetails, outcome_of
 from labs.cluster.verdicts import NotLinearizable, describe, run_check_judge
-from labs.machine import machine_limits
+from labs.machine import blame, machine_limits
+from labs.machine.interruptions import Interruptions
 from labs.processes.forkserver_client import NotConfined, PackageNotImported
 from labs.processes.launcher import Launcher
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
-from labs.runner.retries import blamed_on_limit
+from labs.runner.retries import excused
 from labs.simulation import task_errors
 from labs.support import disk_space
 from labs.support.soft_limits import Limit
 from labs.support.text import truncate_middle
+from labs.traces import events
 
 MIN_HANG_SECONDS: Final = 3.0
 """If a test fails within this many seconds, it does not count as hung, even if it failed by a timeout."""
@@ -44,28 +46,42 @@ class _Evidence(NamedTuple):
     has_hung: bool = False
 
 
+class Circumstances(NamedTuple):
+    """The facts about a run that are known before it starts. See `blame.FailedRun`."""
+
+    is_graded: bool
+    shares_machine: bool
+    kills_before: int
+
+
 class ProcessRun:
     """A test with its cluster."""
 
     def __init__(
-        self, item: GradedItem, cluster: ProcessCluster, launcher: Launcher, folder: Path, shares_machine: bool = False
+        self, item: GradedItem, cluster: ProcessCluster, launcher: Launcher, folder: Path, circumstances: Circumstances
     ) -> None:
-        """`shares_machine` says whether other tests may be running, and may use up a limit of the machine."""
-        self._shares_machine = shares_machine
+        self._circumstances = circumstances
         self._item = item
         self._cluster = cluster
         self._launcher = launcher
         self._folder = folder
         self._load_monitor = launcher.watch(cluster)
+        self._interruptions = Interruptions()
         self._lacked_memory = False
         self._own_errors = deque[str](maxlen=MAX_TASK_ERRORS)
         """In the sandbox, the latest errors of the harness's own tasks that may show a limit of the machine."""
         self._is_disk_full = False
         self._file_limit: Limit | None = None
         """The limit for open files, if the harness was close to it when the test failed."""
+        self._wrong_answer: linearizability.Verdict | None = None
+        """A wrong answer that was found in the history, after the test had failed with another error."""
 
     async def run(self) -> Outcome:
         """Run the test, and stop its cluster."""
+        with self._interruptions.noting_pauses():
+            return await self._run()
+
+    async def _run(self) -> Outcome:
         if not self._launcher.is_trusted:
             # Untrusted servers can make many of our tasks fail, and pytest would save each printed error in a file.
             asyncio.get_running_loop().set_exception_handler(self._note_task_error)
@@ -143,86 +159,60 @@ class ProcessRun:
     # --- is the machine to blame? ------------------------------------------------------------------------------------
 
     def _with_blame(self, outcome: Outcome, error: Exception) -> Outcome:
-        """Take the verdict from a failed run if a limit of the machine or its load may have caused the error."""
-        if self._load_monitor.has_run_out_of_memory:
-            outcome = outcome.with_process(advice=machine_limits.memory_advice())
-        elif isinstance(error, NotConfined):
+        """Take the verdict from a run that has not passed, if it has an excuse."""
+        facts = self._facts(outcome, error)
+        excuse = blame.excuse_for_run(facts)
+        outcome = outcome.with_process(was_killed=any(map(blame.is_kill, facts.exit_codes)))
+        if isinstance(error, NotConfined):
             outcome = outcome.with_process(advice="`lab doctor` checks the sandbox.")
-        if message := self._limit_to_blame(error):
-            if outcome.finding.cause == "crash":  # a traceback through the harness would help nobody
-                outcome = replace(outcome, message=f"{type(error).__name__}: {error}")
-            return blamed_on_limit(outcome, message)
-        if limit := self._shared_limit(error):
-            advice = f"Unless the servers leak threads, {limit.message()}"
-            return replace(outcome, status="inconclusive").with_process(advice=advice)
-        if outcome.status == "failed":
-            return self._unless_busy(outcome, error)
-        if outcome.status == "error" and self._load_monitor.overload_reason() and not isinstance(error, MemoryError):
-            return replace(outcome, status="inconclusive")
-        return outcome
+        if excuse and excuse.kind != "busy" and outcome.finding.cause == "crash":
+            outcome = replace(outcome, message=f"{type(error).__name__}: {error}")  # a traceback would help nobody
+        if (verdict := self._wrong_answer) is not None:
+            finding = replace(describe(NotLinearizable(verdict), self._cluster), frames=outcome.finding.frames)
+            message = f"{outcome.message}\n{verdict.explanation}" if outcome.status == "failed" else verdict.explanation
+            outcome = replace(outcome, status="failed", message=message, finding=finding)
+        if outcome.status == "failed" and (own_load := self._load_monitor.self_inflicted_reason()):
+            outcome = replace(outcome, message=f"{outcome.message}\n{own_load}")
+        return excused(outcome, excuse)
 
-    def _shared_limit(self, error: Exception) -> Limit | None:
-        """Return the limit that this test may have reached together with others."""
-        if not self._shares_machine or self._ignores_limits(error):
-            return None
-        limit = machine_limits.reached_together(self._errors_of_harness(error))
-        if limit is None and machine_limits.has_few_processes_left(self._cluster.language):
-            # A solution that leaks threads looks the same. A run without other tests will show the difference.
-            return machine_limits.reached_together(self._output(error))
-        return limit
-
-    def _errors_of_harness(self, error: Exception) -> list[str]:
-        """Return the texts of the harness's own errors. An assertion is left out, because it may quote a server."""
-        errors = [repr(each) for each in machine_limits.chain_of(error) if not isinstance(each, AssertionError)]
-        return [*errors, *self._own_errors]
-
-    def _limit_to_blame(self, error: Exception) -> str:
-        """Return a message about the limit of the machine that has made the test fail, or ""."""
+    def _facts(self, outcome: Outcome, error: Exception) -> blame.FailedRun:
         cluster = self._cluster
         lacks_space = isinstance(error, OSError) and error.errno in disk_space.DISK_FULL_ERRNOS
-        if self._is_disk_full or (lacks_space and (self._launcher.shares_disk or disk_space.is_full(self._folder))):
-            return machine_limits.DISK_IS_FULL
-        if self._ignores_limits(error):
-            return ""
-        limit = (
-            machine_limits.reached_by_harness("\n".join(self._errors_of_harness(error)), cluster.language)
-            or machine_limits.reached_by_servers(self._output(error), cluster.language, len(cluster.names))
-            or self._file_limit
+        is_shared_disk_full = lacks_space and (self._launcher.shares_disk or disk_space.is_full(self._folder))
+        # An assertion is no error of the harness, and may quote a server.
+        errors = [repr(each) for each in machine_limits.chain_of(error) if not isinstance(each, AssertionError)]
+        return blame.FailedRun(
+            has_wrong_answer=lambda: isinstance(error, NotLinearizable | ForbiddenReply) or self._finds_wrong_answer(),
+            has_broken_rule=type(error) is ServerStopped and cluster.was_stopped,
+            may_be_late=outcome.status != "inconclusive" and _may_be_late(error),
+            is_graded=self._circumstances.is_graded,
+            shares_machine=self._circumstances.shares_machine,
+            language=cluster.language,
+            servers=len(cluster.names),
+            harness_errors=[*errors, *self._own_errors],
+            output=lambda: self._output(error),
+            is_disk_full=self._is_disk_full or is_shared_disk_full,
+            file_limit=self._file_limit,
+            interruptions=self._interruptions,
+            has_lost_files=cluster.has_lost_folders or not (self._folder / events.FILE).exists(),
+            fork_server_exit_codes=cluster.fork_server_exit_codes,
+            exit_codes=cluster.exit_codes,
+            kills_before=self._circumstances.kills_before,
+            load=self._load_monitor,
         )
-        return limit.message() if limit and not self._has_wrong_answers() else ""
 
-    def _ignores_limits(self, error: Exception) -> bool:
-        """Whether no limit of the machine can excuse this error."""
-        has_broken_rule = type(error) is ServerStopped and self._cluster.was_stopped
-        return has_broken_rule or isinstance(error, NotLinearizable | ForbiddenReply)
+    def _finds_wrong_answer(self) -> bool:
+        """Check whether the history so far is not linearizable.
 
-    def _has_wrong_answers(self) -> bool:
-        return not self._cluster.rules.check and linearizability.check(self._cluster.history).ok is False
+        A lab's own check (`rules.check`) cannot be used: it may depend on times, or expect that the test has finished.
+        """
+        if not self._cluster.rules.check and (verdict := linearizability.check(self._cluster.history)).ok is False:
+            self._wrong_answer = verdict
+        return self._wrong_answer is not None
 
     def _output(self, error: Exception) -> Iterator[str]:
         """Return the texts of all errors, and the logs, which are read only when they are needed."""
         return chain([machine_limits.text_of(error)], self._own_errors, map(self._cluster.log, self._cluster.names))
-
-    def _unless_busy(self, failed: Outcome, error: Exception) -> Outcome:
-        """Make a failed run inconclusive if a busy machine may be to blame."""
-        cluster, message, finding = self._cluster, failed.message, failed.finding
-        complaint = "" if _always_counts(error) else self._load_monitor.overload_reason()
-        # A busy machine is no excuse if the history is not linearizable, so check that now. A lab's own check of the
-        # history (`rules.check`) cannot be used for this: it may depend on times, or expect that the test has finished.
-        if complaint and not cluster.rules.check:
-            verdict = linearizability.check(cluster.history)
-            if verdict.ok is False:
-                complaint = ""  # no delay explains a wrong answer
-                message += f"\n{verdict.explanation}"
-                finding = replace(describe(NotLinearizable(verdict), cluster), frames=finding.frames)
-        if blame := self._load_monitor.self_inflicted_reason():
-            message += f"\n{blame}"
-        if not complaint:
-            return replace(failed, message=message, finding=finding)
-        if finding.cause == "not loaded":  # the import may only have been slow
-            finding = replace(finding, cause="")
-        message = f"the machine was too busy for a verdict: {complaint}.\nThis happened: {message}"
-        return replace(failed, status="inconclusive", message=message, finding=finding)
 
 
 def _with_time_limit(item: GradedItem) -> GradedTest:
@@ -246,11 +236,11 @@ def _with_time_limit(item: GradedItem) -> GradedTest:
     return limited
 
 
-def _always_counts(error: Exception) -> bool:
-    """Whether a correct submission never fails like this, even on a busy machine."""
+def _may_be_late(error: Exception) -> bool:
+    """Whether a correct submission can fail like this on a busy machine."""
     if isinstance(error, ServerSuspected):
-        return False
-    return isinstance(error, NotLinearizable | ForbiddenReply | ServerStopped | PackageNotImported)
+        return True
+    return not isinstance(error, NotLinearizable | ForbiddenReply | ServerStopped | PackageNotImported | MemoryError)
 
 
 def _silence_task_errors() -> None:

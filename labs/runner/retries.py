@@ -1,7 +1,6 @@
 """When a test in real processes runs again, and what its runs then mean. These are pure functions of outcomes.
 
-The invariant: **a run that a busy machine or one of its limits may have spoilt never costs points, and never counts as
-a pass.**
+The invariant: **a run with an excuse (`labs/machine/blame.py`) never costs points, and never counts as a pass.**
 """
 
 from collections.abc import Sequence
@@ -12,6 +11,7 @@ from msgspec.structs import replace
 
 from labs.cluster.outcome import Outcome
 from labs.machine import machine_limits
+from labs.machine.blame import MAX_INTERRUPTED_RUNS, Excuse
 from labs.scoring.pass_rate import MAX_RUNS, Decision, RunCounts, decide
 from labs.support.paths import display_path
 from labs.traces.findings import Finding
@@ -26,20 +26,55 @@ on a busy machine. Because it needs five passes in a row, it passes only 41 %. A
 """
 
 
-def blamed_on_limit(outcome: Outcome, limit: str) -> Outcome:
-    """Say that a limit of the machine has ended this run, and drop all evidence about the solution."""
-    message = machine_limits.with_effect(limit, outcome.message)
-    finding = Finding(cause="machine limit")
-    return replace(outcome, status="inconclusive", message=message, finding=finding, logs={}, stuck="")
+def excused(outcome: Outcome, excuse: Excuse | None) -> Outcome:
+    """Take the verdict from a run, if there is an excuse."""
+    if excuse is None:
+        return outcome
+    outcome = replace(outcome, status="inconclusive")
+    if excuse.advice:
+        outcome = outcome.with_process(advice=excuse.advice)
+    if excuse.kind == "busy":
+        message = f"the machine was too busy for a verdict: {excuse.reason}.\nThis happened: {outcome.message}"
+        cause = "" if outcome.finding.cause == "not loaded" else outcome.finding.cause  # the import was only slow
+        return replace(outcome, message=message, finding=replace(outcome.finding, cause=cause))
+    message = machine_limits.with_effect(excuse.reason, outcome.message)
+    return replace(outcome, message=message, finding=Finding(cause=excuse.kind), logs={}, stuck="")
+
+
+def is_interrupted(outcome: Outcome) -> bool:
+    """Whether a run has failed after an interruption."""
+    return outcome.finding.cause == "interrupted"
 
 
 def is_starved(outcome: Outcome) -> bool:
     """Whether a run has failed on a busy machine."""
-    return outcome.status == "inconclusive" and outcome.finding.cause != "machine limit"
+    return outcome.status == "inconclusive" and outcome.finding.cause not in ("machine limit", "interrupted")
+
+
+def must_run_alone(tries: Sequence[Outcome]) -> bool:
+    """Whether no other test may run during the next try. Other tests do not cause interruptions."""
+    return not all(map(is_interrupted, tries))
 
 
 def conclusion(tries: Sequence[Outcome]) -> Outcome | None:
-    """Return the outcome of a seed after these tries, or None if it needs another try, with no other test running."""
+    """Return the outcome of a seed after these tries, or None if it needs another try.
+
+    A try that was interrupted is simply replaced. The solution has no influence on when that happens.
+    """
+    last, interrupted = tries[-1], [each for each in tries if is_interrupted(each)]
+    if is_interrupted(last):
+        if len(interrupted) < MAX_INTERRUPTED_RUNS:
+            return None
+        message = f"{last.message}\n{MAX_INTERRUPTED_RUNS} runs of this test were interrupted, so it has no verdict."
+        return replace(last, message=message, starved=sum(map(is_starved, tries)))
+    outcome = _without_interruptions([each for each in tries if not is_interrupted(each)])
+    if outcome is None or not interrupted or outcome.remark:
+        return outcome
+    reason, _, _ = interrupted[-1].message.partition("\n")
+    return replace(outcome, remark=f"a run was repeated, because {reason}")
+
+
+def _without_interruptions(tries: Sequence[Outcome]) -> Outcome | None:
     last = tries[-1]
     starved = sum(map(is_starved, tries))
     if is_starved(last):

@@ -4,12 +4,12 @@ import os
 import time
 import traceback
 from collections.abc import Sequence
-from pathlib import PurePosixPath
+from pathlib import Path, PurePosixPath
 
 from msgspec.structs import replace
 
 from labs.catalogue.graded_item import GradedItem
-from labs.machine import machine_limits
+from labs.machine import blame
 from labs.runner import disk_check, pytest_main
 from labs.runner.active_run import ActiveRun, sandbox_for
 from labs.runner.dispatcher import Dispatcher
@@ -22,14 +22,17 @@ from labs.runner.worker_counts import spare_capacity, worker_counts
 from labs.scoring.results import ATTEMPTS_FILE, Attempt, folder_name
 from labs.support import jsonlines
 from labs.support.disk_space import DiskFull
-from labs.support.exit_status import BadUsage
+from labs.support.exit_status import BadUsage, FilesRemoved, LimitReached
 from labs.support.files import is_empty
 from labs.support.paths import runs_folder
 from labs.support.run_folders import Run
 
 
 def run(options: TestOptions, items: Sequence[GradedItem], notify: Listener) -> FinishedRun:
-    """Run these tests. After Ctrl-C, return the results so far. Raises `BadUsage`, `DiskFull` and `LimitReached`."""
+    """Run these tests. After Ctrl-C, return the results so far.
+
+    Raises `BadUsage`, `DiskFull`, `FilesRemoved` and `LimitReached`.
+    """
     _check_outputs(options)
     _check_folders(options, items)
     return _SuiteRun(options, items, notify).run()
@@ -53,6 +56,8 @@ class _SuiteRun:
         self._attempts: dict[str, Attempt] = {}
         """The result of each finished case, by its id."""
         self._unbuilt: frozenset[str] = frozenset()
+        self._code: list[Path] = [options.submission.absolute()] if options.submission else []
+        """The folders from which the servers start."""
 
     def run(self) -> FinishedRun:
         """Run all cases. However that ends, stop all processes."""
@@ -63,13 +68,15 @@ class _SuiteRun:
             self._test(active)
         except KeyboardInterrupt as error:
             interruption = error
-        except (BadUsage, DiskFull):
+        except (BadUsage, DiskFull, FilesRemoved):
             raise
         except Exception as error:
             active.crash_if_out_of_memory(error)
             problems.append(traceback.format_exc())
+            disk_check.check_files(self._run.folder, self._code)
             disk_check.check_error(self._options, problems[0])
-            machine_limits.raise_if_reached(error)
+            if excuse := blame.excuse_for_error(error):
+                raise LimitReached(excuse.reason) from error
         finally:
             active.close()
             leftovers = active.remove_leftovers()
@@ -95,6 +102,7 @@ class _SuiteRun:
         active.notify = self._on_event
         active.enter_sandbox()
         self._run.make_folder()
+        (self._run.folder / ATTEMPTS_FILE).touch()
         return active
 
     def _build(self, active: ActiveRun) -> None:
@@ -105,10 +113,11 @@ class _SuiteRun:
                 program = active.runner.programs.get(package, world, lambda line: self._notify(Building(line)))
                 if program.error:
                     break
+                self._code += [Path(built.folder) for built in (program.command, program.simulated) if built]
             names = frozenset(suite.name for suite in suites if suite.package == package)
             if program.error:
                 self._unbuilt |= names
-            self._notify(Built(lab, names, program.hint, program.warning, program.error))
+            self._on_event(Built(lab, names, program.hint, program.warning, program.error))
 
     def _test(self, active: ActiveRun) -> None:
         workers, spare, cases = self._workers, self._spare, self._cases
@@ -129,6 +138,7 @@ class _SuiteRun:
 
     def _on_event(self, event: RunEvent) -> None:
         """Save the result of a finished case, and pass each event on."""
+        disk_check.check_files(self._run.folder, self._code)
         if isinstance(event, Finished) and event.attempt:
             disk_check.check_attempt(self._options, event.attempt)
             self._attempts[event.case] = event.attempt

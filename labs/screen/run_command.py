@@ -42,6 +42,7 @@ def run(options: TestOptions, simplify: Simplifier | None = None) -> int:
             finished = replace(finished, changes=record.add_results(results))
             failed = finished.failed
             finished = explain(finished, record, simplify, story_width(console), display.show)
+            disk_check.check_files(finished.folder)
             display.show_held_output(besides=None if finished.explanation.prints is None else failed[0])
         LastScreen(console, finished, record).show()
         _note_shown(finished)

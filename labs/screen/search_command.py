@@ -10,7 +10,7 @@ from rich.console import Console
 from rich.text import Text
 
 from labs.catalogue.graded_item import GradedItem
-from labs.machine import machine_limits
+from labs.machine import blame
 from labs.runner.explanation import Simplifier
 from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions
@@ -19,7 +19,7 @@ from labs.screen import points_summary, run_command
 from labs.screen.animation import animated
 from labs.screen.next_steps import NextSteps
 from labs.support import awake_clock
-from labs.support.exit_status import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, interruptible
+from labs.support.exit_status import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, LimitReached, interruptible
 from labs.support.text import pluralize
 
 
@@ -41,13 +41,13 @@ def search(options: TestOptions, seconds: float, simplify: Simplifier) -> int:
             console.print(line)
         return EXIT_PASSED
     item, outcome = seed_search.failed
-    if outcome.status == "error":
-        machine_limits.raise_if_reached(outcome.message)
+    if outcome.status == "error" and (excuse := blame.excuse_for_error(outcome.message)):
+        raise LimitReached(excuse.reason)
     seeds = outcome.sim.seeds_needed or None
     again = replace(options, targets=(item.target,), keyword=None, seed=outcome.seed, seeds=seeds)
     again = replace(again, episode=outcome.episode or None)
     status = run_command.run(again, simplify)
-    if status == EXIT_PASSED:  # for example, another program has killed the worker
+    if status == EXIT_PASSED:
         console.print(f"The failure did not repeat. In the search, it was this:\n{outcome.message}", markup=False)
     return status or EXIT_FAILED
 

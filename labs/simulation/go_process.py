@@ -8,7 +8,9 @@ the process, this is done by the package `lockstep` in `labs/go/simulation/kit`.
 import asyncio
 import json
 import math
+import os
 import re
+import signal
 from functools import cache, partial
 from pathlib import Path
 from random import Random
@@ -23,6 +25,7 @@ from labs.cluster import log_warnings
 from labs.cluster.choices import LOCK_PREFIX
 from labs.go import go_build, goroutine_stacks
 from labs.go.simulated_program import START_TIME_NS, GoProgram, environment
+from labs.machine import blame
 from labs.simulation import determinism_guard
 from labs.simulation.busy_loops import GO_LOOP_HINT, runaway
 from labs.simulation.errors import NotSimulated, SimulationError
@@ -386,6 +389,11 @@ class GoProcess(SimProcess):
     def _report_crash(self) -> None:
         """Report a process that has ended. After a panic, show only the solution's lines in the first stack."""
         status = self.stop_child()
+        if status < 0 and blame.is_kill(status):
+            # The seed has not decided this, so the run is worthless. End in the same way as with a server in Python,
+            # which shares this process. The harness then decides whether the seed runs again.
+            os.write(2, f"{self.name} got signal {-status}\n".encode())
+            os.kill(os.getpid(), signal.SIGKILL)
         printed = self._take_printed()
         errors = list(_ERROR.finditer(printed))
         if not errors:

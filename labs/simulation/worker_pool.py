@@ -7,7 +7,7 @@ import signal
 import subprocess
 import sys
 import tempfile
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Generator, Iterable, Iterator
 from contextlib import closing, suppress
 from itertools import groupby
@@ -18,6 +18,7 @@ import msgspec
 from common.mistakes import BLOCKED
 from labs.cluster.outcome import Outcome
 from labs.course.tracebacks import filter_traceback
+from labs.machine import blame
 from labs.simulation.job import SimJob
 from labs.support import awake_clock
 from labs.support.clean_environment import for_servers
@@ -67,6 +68,8 @@ class SimWorker:
         self._processes = [_prestarted.pop() if _prestarted else _WorkerProcess() for _ in range(processes)]
         self._path: list[str] | None = None
         """The `SimJob.path` of the latest jobs."""
+        self._ends: Counter[tuple[str, str, int]] = Counter()
+        """How often a process has ended, by the file, the test and the seed that it was running."""
         self.deadline = math.inf
         """At this time of `awake_clock`, all runs are stopped, and they give no outcome."""
 
@@ -80,8 +83,8 @@ class SimWorker:
         """Share the seeds of a job among the processes, and yield each outcome as soon as it is ready.
 
         If there is only one process, the outcomes are in the order of the seeds. If a process dies or takes too long,
-        the outcome of that seed has the status `error`, and a new process runs the other seeds. If the iterator is
-        closed early, the processes are stopped.
+        the outcome of that seed has the status `error`, and a new process runs the other seeds. A seed whose process
+        was killed runs again. If the iterator is closed early, the processes are stopped.
         """
         seeds = job.seeds
         waiting = deque(self._shares(job))
@@ -161,11 +164,20 @@ class SimWorker:
             if lines:
                 for line in lines:
                     yield _Result(process.job, process.take_outcome(line), died=False)
+            elif has_ended and self._gets_another_run(process):
+                waiting.appendleft(msgspec.structs.replace(process.job, seeds=process.todo))
+                process.stop()
             elif has_ended or awake_clock.now() - process.since > self.real_limit:
                 if other_seeds := process.todo[1:]:
                     waiting.appendleft(msgspec.structs.replace(process.job, seeds=other_seeds, first_twice=False))
                 exceeded_limit = None if has_ended else self.real_limit
                 yield _Result(process.job, process.give_up(exceeded_limit), died=True)
+
+    def _gets_another_run(self, ended: "_WorkerProcess") -> bool:
+        """Note the end of a process. Return whether the seed that it was running has to run again."""
+        run = ended.job.file, ended.job.test, ended.todo[0]
+        self._ends[run] += 1
+        return blame.excuses_exit(ended.exit_status(), kills_before=self._ends[run] - 1)
 
     def stop(self) -> None:
         """End the processes."""
@@ -245,11 +257,15 @@ class ChildProcess:
                     return lines
         raise NoAnswer(f"the run was stopped because it took more than {WALL_CLOCK_TIMEOUT:g} s of real time")
 
+    def exit_status(self) -> int:
+        """Wait for the end of the process. Return its exit status, or -N for signal N."""
+        assert self._process is not None
+        return self._process.wait()
+
     def describe_exit(self) -> str:
         """Return a message about the end of the process: its exit status and what it printed."""
-        assert self._process is not None
         assert self._errors is not None
-        status = self._process.wait()
+        status = self.exit_status()
         self._errors.seek(0)
         printed = self._errors.read().decode(errors="replace")[-MAX_STDERR_LENGTH:]
         if status == -signal.SIGVTALRM:  # the guard ends the process with this signal if code blocks the event loop

@@ -15,17 +15,18 @@ POLL_INTERVAL: Final = 0.1
 MAX_GAP: Final = 0.5
 """The clock advances by at most this many seconds between two readings."""
 
-_last_reading = time.monotonic()
-_seconds = 0.0
+_last_reading = time.monotonic(), 0.0
+"""The system's clock and this one. They are replaced together, so that several threads can read the clock."""
 
 
 def now() -> float:
     """Return the time in seconds. Only the difference between two results has a meaning."""
-    global _last_reading, _seconds
-    reading = time.monotonic()
-    _seconds += min(reading - _last_reading, MAX_GAP)
-    _last_reading = reading
-    return _seconds
+    global _last_reading
+    system_before, seconds = _last_reading
+    system = time.monotonic()
+    seconds += min(system - system_before, MAX_GAP)
+    _last_reading = system, seconds
+    return seconds
 
 
 def timeouts(seconds: float) -> Iterator[float]:

@@ -24,6 +24,10 @@ class LimitReached(Exception):
     """A limit of the machine has stopped the command, which ends as inconclusive. The text is one line for the user."""
 
 
+class FilesRemoved(Exception):
+    """Files that the command needs were removed while it ran. It ends as inconclusive. The text is one line."""
+
+
 @contextmanager
 def signal_handler(
     number: signal.Signals, handler: Callable[[int, FrameType | None], object] | signal.Handlers

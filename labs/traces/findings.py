@@ -7,12 +7,13 @@ import msgspec
 
 from labs.traces.events import Subject, Symptom
 
-Cause = Literal["", "not loaded", "not built", "no start", "crash", "machine limit"]
+Cause = Literal["", "not loaded", "not built", "no start", "crash", "machine limit", "interrupted"]
 """Why a test failed, if the reason lies outside of the scenario that it is meant to check. Otherwise empty.
 
 - not loaded: the submission's package could not be imported, or its build has failed.
 - not built: the machine could not run the build, for example because it lacks a compiler.
 - machine limit: the machine allows too few processes, open files or the like, or its disk is full.
+- interrupted: the machine slept, the command was paused, or something killed our process or removed our files.
 - no start: a fixture could not reach the starting state, so the test's own scenario has not begun.
 - crash: the test itself or the harness raised an unexpected exception.
 """

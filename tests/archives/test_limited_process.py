@@ -3,10 +3,13 @@
 import mmap
 import os
 import signal
+import time
 
 import pytest
 
+from labs.archives import limited_process
 from labs.archives.limited_process import MAX_EXTRA_MEMORY_BYTES, SubmissionRefused, run_with_limits
+from labs.support import awake_clock
 
 
 def test_the_result_is_returned() -> None:
@@ -25,6 +28,18 @@ def test_the_result_is_returned() -> None:
 def test_a_failure_is_raised_with_its_reason(work: type, argument: object, reason: str) -> None:
     with pytest.raises(SubmissionRefused, match=reason):
         run_with_limits(work, argument)
+
+
+def test_work_that_takes_too_long_is_refused(monkeypatch):
+    monkeypatch.setattr(limited_process, "WALL_CLOCK_TIMEOUT", 0.01)
+    with pytest.raises(SubmissionRefused, match="too much memory or time"):
+        run_with_limits(time.sleep, 3600)
+
+
+def test_the_time_of_a_pause_does_not_count(monkeypatch):
+    monkeypatch.setattr(limited_process, "WALL_CLOCK_TIMEOUT", 1)
+    monkeypatch.setattr(awake_clock, "now", lambda: 0.0)  # this clock stands still during a pause
+    assert run_with_limits(time.sleep, 1.2) is None
 
 
 def test_the_memory_of_the_grader_does_not_count_towards_the_limit() -> None:

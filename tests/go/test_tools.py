@@ -153,6 +153,17 @@ def test_no_server_stays_behind(tmp_path, trick, end):
     until(lambda: not server.is_running() or server.status() == psutil.STATUS_ZOMBIE)
 
 
+def test_a_seed_runs_again_if_its_server_is_killed_from_outside(tmp_path):
+    (tmp_path / "test_mine.py").write_text((RESTLESS / "races.py").read_text().replace('"work"', '"block"'))
+    words = ["test", "test_mine.py::test_work", "--world", "sim", "--seed", "1", "--submission", RESTLESS]
+    environment = os.environ | {"PYTHONPATH": str(ROOT)}
+    with psutil.Popen([*LAB, *words], cwd=tmp_path, env=environment, stdout=subprocess.PIPE, text=True) as run:
+        until(lambda: next((each for each in run.children(True) if each.name() == "lab-server"), None)).kill()
+        shown, _ = run.communicate(timeout=LIMIT)
+    assert "system call" in shown
+    assert "signal 9" not in shown
+
+
 def until(condition):
     deadline = time.monotonic() + LIMIT
     while time.monotonic() < deadline:

@@ -3,6 +3,7 @@
 import resource
 import shutil
 import signal
+import time
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +16,7 @@ from labs.grade.running.job import CRASHED_MESSAGE, TERMINATED_MESSAGE, GradingJ
 from labs.processes import logs
 from labs.processes.leftovers import FORK_SERVER_MODULES
 from labs.scoring.results import ATTEMPTS_FILE, Attempt, Status
-from labs.support import jsonlines
+from labs.support import awake_clock, jsonlines
 from tests.grade.classes import right, runs_of, until
 
 
@@ -65,6 +66,24 @@ def test_finished_tests_count_after_a_timeout(tmp_path: Path) -> None:
     assert came.points == 2
     assert came.tests[1].message == came.note
     assert not runs_of(tmp_path)
+
+
+@pytest.mark.slow
+def test_a_pause_of_the_grader_uses_none_of_the_time(tmp_path, monkeypatch):
+    running = RunningJob(inherited_course(), job(FIRST), right(tmp_path / "alice"), tmp_path / "runs" / "1")
+    real = time.monotonic
+    monkeypatch.setattr(time, "monotonic", lambda: real() + 5000)
+    monkeypatch.setattr(awake_clock, "_last_reading", awake_clock._last_reading)  # to restore it afterwards
+    came = running.wait()
+    assert (came.outcome, came.points) == ("graded", 2)
+    assert came.seconds < running.job.seconds
+
+
+@pytest.mark.slow
+def test_a_job_without_time_left_names_the_whole_limit(tmp_path):
+    late = job(FIRST, seconds=40.0, spent=42.0)
+    came = RunningJob(inherited_course(), late, right(tmp_path / "alice"), tmp_path / "runs" / "1").wait()
+    assert (came.outcome, came.note) == ("timed out", "timed out after 40 s; 0 of 1 test had run")
 
 
 @pytest.mark.slow

@@ -316,7 +316,7 @@ def new_grader(out: Path, tests=(A_TEST,), reference=None) -> Grader:
 def test_a_repetition_gets_only_the_remaining_time(tmp_path: Path) -> None:
     """Gradescope stops autograders that take longer, and then shows no results."""
     job = new_grader(tmp_path)._job(PlannedRun([WORK], [A_TEST], spent=30.0, needs_repeated_passes=True), 1)
-    assert job.seconds == 70.0
+    assert (job.seconds, job.spent) == (100.0, 30.0)
     assert job.repeat == REQUIRED_PASSES, "otherwise, a test that fails now and then could pass by luck"
 
 

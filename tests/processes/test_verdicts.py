@@ -2,13 +2,10 @@
 
 import asyncio
 import contextlib
-import os
-import signal
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
 
-import psutil
 import pytest
 from toy_lab.messages import Echo, Send
 
@@ -185,33 +182,6 @@ def test_a_slow_check_of_the_sandbox_counts_only_on_a_calm_machine(bench: Bench,
 
     bench.busy = [busy]
     assert bench.run(is_suspected_once).status == status
-
-
-@pytest.mark.parametrize(
-    ("victim", "number", "busy", "status"),
-    [
-        ("server", signal.SIGKILL, True, "passed"),
-        ("fork server", signal.SIGKILL, True, "passed"),
-        ("server", signal.SIGKILL, False, "failed"),
-        ("server", signal.SIGTERM, True, "failed"),
-    ],
-)
-def test_a_killed_server_is_excused_if_the_machine_may_be_the_cause(
-    bench: Bench, victim: str, number: int, busy: bool, status: str
-) -> None:
-    signals = [number]
-
-    async def loses_a_server_once(cluster: Cluster) -> None:
-        assert isinstance(cluster, process_cluster.ProcessCluster)
-        if signals:
-            await cluster.start("adder", "a")
-            server = psutil.Process(cluster.pid("a"))
-            os.kill(server.pid if victim == "server" else server.ppid(), signals.pop())
-            await cluster.until(lambda: False, 30.0, "the end of a")
-
-    bench.busy = [busy]
-    assert bench.run(loses_a_server_once).status == status
-    assert not signals
 
 
 def test_a_test_waits_for_room_on_the_processors_before_it_starts(bench, monkeypatch):

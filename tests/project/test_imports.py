@@ -67,6 +67,17 @@ def test_the_packages_are_listed_in_the_order_of_their_layers() -> None:
     assert listed == sorted(packages, key=top_down.index, reverse=True)
 
 
+def test_only_one_module_decides_whether_a_failure_counts() -> None:
+    asks_the_machine = re.compile(
+        r"overload_reason|has_run_out_of_memory|has_slept|was_paused|limits\.(reached|explain)"
+    )
+    running_tests = [ROOT / "labs" / each for each in ("cluster", "processes", "simulation", "runner", "screen")]
+    assert asks_the_machine.search((ROOT / "labs/machine/blame.py").read_text())
+    assert not [
+        file for each in running_tests for file in each.rglob("*.py") if asks_the_machine.search(file.read_text())
+    ]
+
+
 def test_each_folder_of_modules_is_a_package() -> None:
     """import-linter may overlook a folder without an `__init__.py`."""
     folders = {file.parent for file in files("common/**/*.py", "labs/**/*.py", "lab?_*/**/*.py")}

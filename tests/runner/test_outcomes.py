@@ -8,6 +8,7 @@ from labs.catalogue.selection import select
 from labs.cluster.cluster import Situation
 from labs.cluster.outcome import Outcome
 from labs.course import inherited_course
+from labs.machine.blame import Excuse
 from labs.runner import retries
 from labs.runner.attempts import attempt_of
 from labs.runner.failures import failure_of
@@ -44,6 +45,29 @@ def case_in(world):
 def test_after_a_failure_on_a_busy_machine_one_pass_is_not_enough(tries, expected):
     outcome = retries.conclusion(outcomes(tries, "process"))
     assert (outcome and (outcome.status, outcome.starved)) == expected
+
+
+@pytest.mark.parametrize(
+    ("tries", "expected", "is_alone"),
+    [
+        ("z", None, False),
+        ("zp", ("passed", 0), True),
+        ("zzf", ("failed", 0), True),
+        ("zzz", ("inconclusive", 0), False),
+        ("z?", None, True),
+        ("?ppzpp", None, True),
+        ("?ppzppp", ("passed", 1), True),
+        ("z?z?z", ("inconclusive", 2), True),
+    ],
+)
+def test_an_interrupted_try_is_replaced_and_is_no_pass(tries, expected, is_alone):
+    """z stands for a try during which the machine slept."""
+    asleep = Excuse("interrupted", "the machine went to sleep")
+    runs = outcomes(tries.replace("z", "f"), "process")
+    runs = [retries.excused(run, asleep if letter == "z" else None) for letter, run in zip(tries, runs, strict=True)]
+    outcome = retries.conclusion(runs)
+    assert (outcome and (outcome.status, outcome.starved)) == expected
+    assert retries.must_run_alone(runs) == is_alone
 
 
 @pytest.mark.parametrize("world", ["sim", "process"])

@@ -3,11 +3,13 @@
 import os
 import signal
 import time
+from pathlib import Path
 
 from echo_lab.roles import Count, Echo, Relay
 
 from labs.cluster import Cluster
 from labs.cluster.grading import Inconclusive
+from labs.simulation import determinism_guard
 
 runs = 0
 
@@ -46,6 +48,19 @@ async def test_ends_the_worker(cluster: Cluster) -> None:
     if cluster.seed % 2 == 0:
         os._exit(7)
     await cluster.sleep(1)
+
+
+def _send_next_signal() -> None:
+    """Take a file from the folder in KILLS. If there was one, get the signal with the number in its name."""
+    with determinism_guard.suspended():
+        for file in sorted(Path(os.environ["KILLS"]).iterdir()):
+            file.unlink()
+            os.kill(os.getpid(), int(file.suffix[1:]))
+
+
+async def test_is_killed(cluster: Cluster) -> None:
+    if cluster.seed == 2:
+        _send_next_signal()
 
 
 async def test_reads_the_real_clock(cluster: Cluster) -> None:

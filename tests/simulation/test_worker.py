@@ -6,6 +6,7 @@ import subprocess
 import sys
 from collections.abc import Iterable, Iterator
 from pathlib import Path
+from signal import SIGKILL, SIGTERM, SIGXCPU
 
 import pytest
 
@@ -79,6 +80,21 @@ def test_a_seed_that_ends_the_worker_does_not_stop_the_others(worker: SimWorker)
     outcomes = run(worker, "test_ends_the_worker", [1, 2, 3, 4, 5])
     assert [outcome.status for outcome in outcomes] == ["passed", "error", "passed", "error", "passed"]
     assert "the simulation's process exited (exit status 7)" in outcomes[1].message
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("signals", "status", "unsent"),
+    [([SIGKILL, SIGTERM], "passed", 0), ([SIGKILL] * 4, "error", 1), ([SIGXCPU] * 2, "error", 1)],
+)
+def test_a_seed_runs_again_if_its_worker_is_killed_but_not_for_ever(tmp_path, monkeypatch, signals, status, unsent):
+    for index, number in enumerate(signals):
+        (tmp_path / f"{index}.{number:d}").touch()
+    monkeypatch.setenv("KILLS", str(tmp_path))
+    with SimWorker() as worker:
+        outcomes = run(worker, "test_is_killed", [1, 2, 3])
+    assert [(each.seed, each.status) for each in outcomes] == [(1, "passed"), (2, status), (3, "passed")]
+    assert len(list(tmp_path.iterdir())) == unsent
 
 
 @pytest.mark.slow

@@ -23,13 +23,13 @@ JOB = SimJob("echo_lab", str(SIMULATION / "given.py"), "test_passes", [1], [str(
 def stopped(monkeypatch):
     """Let the system's clock jump by an hour after each of its first readings, as between Ctrl-Z and `fg`."""
     real, readings = time.monotonic, count()
-    monkeypatch.setattr(awake_clock, "_last_reading", real())
+    monkeypatch.setattr(awake_clock, "_last_reading", (real(), 0.0))
     monkeypatch.setattr(time, "monotonic", lambda: real() + HOUR * min(next(readings), 4))
 
 
 def test_short_gaps_count_in_full_and_long_ones_hardly(monkeypatch):
     readings = iter([0.0, 0.25, 0.5, HOUR, HOUR + 0.25])
-    monkeypatch.setattr(awake_clock, "_last_reading", 0.0)
+    monkeypatch.setattr(awake_clock, "_last_reading", (0.0, 0.0))
     monkeypatch.setattr(awake_clock, "time", SimpleNamespace(monotonic=lambda: next(readings)))
     first, *later = (awake_clock.now() for _ in range(5))
     assert [each - first for each in later] == pytest.approx([0.25, 0.5, 1.0, 1.25])

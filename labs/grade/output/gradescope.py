@@ -66,7 +66,7 @@ def _tests(grade: Grade) -> Iterator[dict[str, Any]]:
 
 def _output(test: TestGrade) -> str:
     logs = [f"\n{name} wrote\n{log}" for name, log in test.logs.items()]
-    verdict = "inconclusive, because the machine was too busy" if test.status == "inconclusive" else ""
+    verdict = "inconclusive: neither passed nor failed" if test.status == "inconclusive" else ""
     again = f"\nagain: {test.replay}" if test.replay else ""
     on_a_mac = provenance.NO_SANDBOX_ON_A_MAC if test.replay and test.setup and test.setup.sandbox else ""
     search = f"{provenance.SEED_SEARCH_HINT}: {test.search}" if test.search else ""

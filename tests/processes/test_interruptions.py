@@ -1,0 +1,152 @@
+"""A test in real processes runs again after a sleep, a pause, a kill from outside or the loss of its files."""
+
+import os
+import shutil
+import signal
+from signal import SIGHUP, SIGKILL, SIGSEGV, SIGTERM
+
+import psutil
+import pytest
+
+from labs.machine import interruptions
+from labs.machine.blame import MAX_INTERRUPTED_RUNS
+from labs.runner.retries import REQUIRED_PASSES
+from tests.processes.test_verdicts import bench, is_not_linearizable  # noqa: F401
+
+pytestmark = pytest.mark.slow
+
+ALWAYS = 100
+
+
+class Unlucky:
+    """A test that has a mishap in its first runs, and then fails. It counts all runs."""
+
+    def __init__(self, mishap, times=1):
+        self.runs = 0
+
+        async def test(cluster):
+            self.runs += 1
+            if self.runs <= times:
+                await mishap(cluster)
+                raise AssertionError("no answer")
+
+        self.test = test
+
+
+def kills(victim, number):
+    async def mishap(cluster):
+        await cluster.start("adder", "a")
+        server = psutil.Process(cluster.pid("a"))
+        os.kill(server.pid if victim == "server" else server.ppid(), number)
+        await cluster.until(lambda: False, 30.0, "the end of a")
+
+    return mishap
+
+
+async def is_paused(cluster):
+    signal.raise_signal(signal.SIGCONT)
+
+
+async def loses_its_folder(cluster):
+    await cluster.start("adder", "a")
+    shutil.rmtree(cluster.folder)
+
+
+async def loses_its_links(cluster):
+    shutil.rmtree(cluster.net)
+
+
+@pytest.fixture
+def sleeps(monkeypatch):
+    naps = []
+    monkeypatch.setattr(interruptions, "_seconds_asleep", lambda: sum(naps))
+
+    async def mishap(cluster):
+        naps.append(600.0)
+
+    return mishap
+
+
+@pytest.mark.parametrize(
+    ("mishap", "reason"),
+    [
+        (is_paused, "the command was paused"),
+        (kills("server", SIGKILL), "a server was killed, and not by the test"),
+        (kills("server", SIGTERM), "a server was killed, and not by the test"),
+        (kills("fork server", SIGKILL), "the process that starts the servers was killed"),
+        (kills("fork server", SIGTERM), "the process that starts the servers was killed"),
+        (kills("fork server", SIGHUP), "the process that starts the servers was killed"),
+        (loses_its_folder, "the test's files were removed"),
+        (loses_its_links, "the test's files were removed"),
+    ],
+)
+def test_one_more_run_decides(bench, mishap, reason):  # noqa: F811
+    unlucky = Unlucky(mishap)
+    attempt = bench.run(unlucky.test)
+    assert (attempt.status, attempt.starved, attempt.failed_seeds, unlucky.runs) == ("passed", 0, [], 2)
+    assert attempt.remark == f"a run was repeated, because {reason}"
+
+
+@pytest.mark.parametrize("is_grading", [False, True])
+def test_after_a_sleep_one_more_run_decides_in_grading_too(bench, sleeps, is_grading):  # noqa: F811
+    unlucky = Unlucky(sleeps)
+    assert (bench.run(unlucky.test, is_grading=is_grading).status, unlucky.runs) == ("passed", 2)
+
+
+def test_a_failure_in_the_next_run_counts(bench, sleeps):  # noqa: F811
+    async def sleeps_once(cluster):
+        if unlucky.runs == 1:
+            await sleeps(cluster)
+
+    unlucky = Unlucky(sleeps_once, ALWAYS)
+    assert (bench.run(unlucky.test).status, unlucky.runs) == ("failed", 2)
+
+
+@pytest.mark.parametrize(
+    ("mishap", "status"),
+    [
+        (is_paused, "inconclusive"),
+        (kills("fork server", SIGKILL), "inconclusive"),
+        (kills("server", SIGKILL), "failed"),  # it may kill itself
+    ],
+)
+def test_repeats_are_bounded(bench, mishap, status):  # noqa: F811
+    unlucky = Unlucky(mishap, ALWAYS)
+    attempt = bench.run(unlucky.test, record=None)
+    assert (attempt.status, unlucky.runs) == (status, MAX_INTERRUPTED_RUNS)
+    assert ("so it has no verdict" in attempt.failure.message) == (status == "inconclusive")
+
+
+@pytest.mark.parametrize("mishap", [is_paused, kills("fork server", SIGKILL), loses_its_folder])
+def test_a_wrong_answer_counts_after_any_mishap(bench, mishap):  # noqa: F811
+    async def answers_wrongly(cluster):
+        await is_not_linearizable(cluster)
+        await mishap(cluster)
+
+    unlucky = Unlucky(answers_wrongly)
+    attempt = bench.run(unlucky.test)
+    assert (attempt.status, attempt.failure.finding.error, unlucky.runs) == ("failed", "NotLinearizable", 1)
+
+
+def test_a_crash_is_no_kill(bench):  # noqa: F811
+    bench.busy = [True]
+    unlucky = Unlucky(kills("server", SIGSEGV))
+    assert (bench.run(unlucky.test).status, unlucky.runs) == ("failed", 1)
+
+
+@pytest.mark.parametrize(
+    ("mishap", "busy", "status", "runs"),
+    [
+        (kills("fork server", SIGKILL), False, "failed", 1),
+        (kills("server", SIGKILL), False, "failed", 1),
+        (kills("server", SIGTERM), True, "failed", 1),
+        (loses_its_links, False, "failed", 1),
+        (kills("fork server", SIGKILL), True, "passed", 1 + REQUIRED_PASSES),
+        (kills("server", SIGKILL), True, "passed", 1 + REQUIRED_PASSES),
+        (is_paused, False, "passed", 1 + REQUIRED_PASSES),
+    ],
+)
+def test_in_grading_a_submission_gets_no_free_run_for_what_it_could_cause(bench, mishap, busy, status, runs):  # noqa: F811
+    bench.busy = [busy]
+    unlucky = Unlucky(mishap)
+    assert (bench.run(unlucky.test, is_grading=True).status, unlucky.runs) == (status, runs)
