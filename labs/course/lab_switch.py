@@ -34,7 +34,14 @@ def command_on(package: Path) -> str:
 def _rename(old: Path, new: Path) -> str:
     """After a plain `mv`, `git commit -a` would record only that the old file is gone."""
     program = ["git", "mv", "-f"] if new.exists() else ["git", "mv"]
-    return shell_words.join([*(program if old.name in git.tracked(old.parent) else ["mv"]), str(old), str(new)])
+    return shell_words.join([*(program if _may_be_tracked(old) else ["mv"]), str(old), str(new)])
+
+
+def _may_be_tracked(file: Path) -> bool:
+    try:
+        return file.name in git.tracked(file.parent)
+    except git.GitFailed:  # the student then gets git's message from `git mv`
+        return True
 
 
 def check(package: Path) -> None:

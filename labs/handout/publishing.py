@@ -32,6 +32,8 @@ def check_folder(folder: Path) -> None:
 def publish(course: Course, fresh: Path, folder: Path, options: dict[str, Any]) -> UpdateResult:
     """Bring the files in `fresh` into `folder`. Apart from the official ones, files that staff have changed stay."""
     old = Release.read(folder)
+    if any(folder.glob("*")):  # a new folder has no committed code, even if it is inside a repository
+        git.check(folder)
     if not old.digests and (folder / "README.md").is_file():
         (folder / "README.md").rename(folder / OWN_README)
         print(f"Your README.md is now {OWN_README}, because the handout has a README.md for students.")
@@ -83,6 +85,8 @@ def _keep_committed_code(fresh: Path, folder: Path, new: Release) -> list[str]:
     its assignment, too. If the course still has that assignment, as after `--reference`, it is brought up to date.
     """
     old = Release.read(folder)
+    if not old.digests:
+        return []
     tracked = git.tracked(folder) & old.digests.keys()
     packages = {package_of(name) for name in tracked if new.is_student_code(name) and old.is_student_code(name)}
     offered = {package_of(name) for name in new.digests}

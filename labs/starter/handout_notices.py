@@ -15,6 +15,7 @@ from labs.support import shell_words
 from labs.support.exit_status import BadUsage
 from labs.support.files import all_files
 from labs.support.paths import command, root
+from labs.support.text import printable
 from labs.update import git
 from labs.update.conflicts import conflicted_files
 from labs.update.release import SWITCHED_OFF_FILE
@@ -33,15 +34,36 @@ def _notices(course: Course, targets: Sequence[str], mine: Path | None) -> Itera
         yield f"Warning: {changes}"
     if mine is None or mine.resolve() != (root() / "mine").resolve():
         return
+    labs = _labs(course, targets)
+    try:
+        yield from _from_git(course, labs, mine)
+    except git.GitFailed as error:  # the tests do not need git
+        yield f"Warning: {printable(str(error))}"
+    for lab, lower in _with_given_lab(course, labs, mine):
+        yield from _choice_of_solution(lab, lower, mine)
+
+
+def _from_git(course: Course, labs: list[Lab], mine: Path) -> Iterator[str]:
+    """Yield the notices that depend on the index or the history. Raises `GitFailed`."""
     if conflicted := conflicted_files(root()):
         yield f"Warning: git has left a conflict in {min(conflicted)}. Run: {command()} update"
-    for lab in _labs(course, targets):
+    for lab in labs:
         if not lab_switch.is_off(mine / lab.package) and outdated_skeleton(course, lab, mine):
             renew = f"{command()} new {lab.name} {shell_words.quote(str(mine))}"
             yield f"{lab.name} has a newer skeleton. Unless your partner has begun it, run: {renew}"
+    for _, lower in _with_given_lab(course, labs, mine):
+        own = mine / lower.package
+        tracked = git.tracked(own) if lab_switch.is_off(own) else set()
+        if tracked and SWITCHED_OFF_FILE not in tracked:
+            yield f"Warning: git does not know of the switch yet. Run: git add {shell_words.quote(str(own))}"
+
+
+def _with_given_lab(course: Course, labs: list[Lab], mine: Path) -> Iterator[tuple[Lab, Lab]]:
+    """Yield each of the student's labs with each lower lab that it uses, and whose solution the course gives."""
+    for lab in labs:
         for lower in course.used_labs(lab.package)[1:]:
             if has_python(root() / lower.package) and has_python(mine / lab.package):
-                yield from _choice_of_solution(lab, lower, mine)
+                yield lab, lower
 
 
 def _labs(course: Course, targets: Sequence[str]) -> list[Lab]:
@@ -58,9 +80,6 @@ def _choice_of_solution(lab: Lab, lower: Lab, mine: Path) -> Iterator[str]:
     own = mine / lower.package
     if lab_switch.is_off(own):
         yield f"{lab.name} uses the given {lower.name}. To use yours: {lab_switch.command_on(own)}"
-        tracked = git.tracked(own)
-        if tracked and SWITCHED_OFF_FILE not in tracked:
-            yield f"Warning: git does not know of the switch yet. Run: git add {shell_words.quote(str(own))}"
     elif has_python(own):
         if (own / lab_switch.INIT_FILE).is_file():  # otherwise the runner says how to restore it
             yield f"{lab.name} uses your {lower.name}. To use the given one: {lab_switch.command_off(own)}"

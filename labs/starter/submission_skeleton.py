@@ -18,6 +18,7 @@ from labs.support.exit_status import BadUsage
 from labs.support.files import glob_files, remove_if_empty
 from labs.support.paths import command
 from labs.update.originals import HandedOut
+from labs.update.release import CHECKSUM_FILE
 
 _OTHER_LANGUAGE: Final[dict[Language, Language]] = {"python": "go", "go": "python"}
 
@@ -84,7 +85,10 @@ def outdated_skeleton(course: Course, lab: Lab, folder: Path) -> list[Path]:
     if is_skeleton(course, lab.package, folder):
         return []
     files = _student_code(course, lab, folder).values()
-    handed_out = HandedOut(folder.absolute().parent)
+    repository = folder.absolute().parent
+    if not files or not (repository / CHECKSUM_FILE).is_file():
+        return []
+    handed_out = HandedOut(repository)
     names = [file.relative_to(folder) for file in files]
     return names if all(handed_out.has(f"mine/{name}", (folder / name).read_bytes()) for name in names) else []
 

@@ -4,7 +4,7 @@ The invariant: a release never changes or deletes code in `mine/` on which someb
 all committed code, because a partner may have begun it in another clone. `lab handout` keeps the same rule, so it holds
 for `git pull`, too.
 
-* `git`: Reads the history and the index of a repository.
+* `git`: Reads the history and the index of a repository. If git fails, it raises an error with git's message.
 * `release`: The list of a handout's files with their hashes, which tells our files from the student's work.
 * `originals`: Finds the content of a listed file by its hash.
 * `ownership`: Decides which files an update must leave alone.

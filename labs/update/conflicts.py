@@ -51,10 +51,12 @@ def resolve(repository: Path, new: Release) -> Resolution:
         candidates = _candidates(name, sides, new, handed_out)
         if len(candidates) == 1:
             chosen[name] = candidates[0]
-    saved = []
+    edited = [name for name, content in sorted(chosen.items()) if _has_new_lines(repository, name, content)]
+    if unmerged:
+        git.check_index_is_free(repository)
+    # Git has now answered all questions. If it had failed, no file would have been changed.
+    saved = [save_copy(repository, name) for name in edited]
     for name, content in sorted(chosen.items()):
-        if _has_new_lines(repository, name, content):
-            saved.append(save_copy(repository, name))
         if content is None:
             remove(repository, name)
         else:

@@ -1,8 +1,12 @@
-"""Ask git about a handout. Names are relative to the handout's folder, which may lie deep in a repository."""
+"""Ask git about a handout. Names are relative to the handout's folder, which may lie deep in a repository.
+
+A folder outside of any repository gets empty answers, and needs no git. In a repository, every function raises
+`GitFailed` if git fails. An empty answer would mean that nothing is committed, and an update would replace that work.
+"""
 
 import os
 import subprocess
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Final
 
@@ -10,21 +14,78 @@ from labs.support.exit_status import BadUsage
 
 _GIT: Final = ("git", "--literal-pathspecs", "-c", "core.fsmonitor=")
 """The folder may be a submission, whose settings could otherwise make git start a program."""
-_BOTH_SIDES: Final = ("--full-history", "--date-order", "--ignore-missing", "HEAD", "MERGE_HEAD", "REBASE_HEAD")
-"""Selects the history of the current branch, and that of an unfinished merge or rebase."""
+_CEILINGS_ENV_VAR: Final = "GIT_CEILING_DIRECTORIES"
+"""Git's list of folders that it does not enter when it searches upwards for a repository."""
+NO_SUCH_REVISION: Final = 1
+"""The exit status with which `rev-parse --verify --quiet` answers that a name stands for nothing."""
 
 
-def output(folder: Path, *arguments: str) -> bytes | None:
-    """Return the output of a git command. Return None if it fails, for example because this is no repository."""
+class GitFailed(BadUsage):
+    """Git has given no answer."""
+
+    def __init__(self, folder: Path, reason: str) -> None:
+        super().__init__(f"git fails in {folder}:\n{reason}")
+        self.reason = reason
+        """Git's own message, which may have several lines."""
+
+
+def run(
+    command: list[str], folder: Path, environment: Mapping[str, str], stdin: bytes = b"", answers: Collection[int] = ()
+) -> bytes:
+    """Return the output of a whole command line. Raise `GitFailed` unless its exit status is 0 or one of `answers`."""
     try:
-        return subprocess.check_output([*_GIT, *arguments], cwd=folder, stderr=subprocess.PIPE)
-    except (OSError, subprocess.CalledProcessError):
-        return None
+        done = subprocess.run(command, cwd=folder, env=environment, input=stdin, capture_output=True, check=False)
+    except OSError as error:
+        raise GitFailed(folder, f"cannot start git: {error.strerror}") from None
+    if done.returncode == 0 or done.returncode in answers:
+        return done.stdout
+    message = done.stderr.decode(errors="replace").strip()
+    raise GitFailed(folder, message or f"git has ended with the status {done.returncode}")
+
+
+def _top(folder: Path) -> Path | None:
+    """Return the nearest folder with a `.git`, as far up as git would search, or None."""
+    ceilings = {Path(each).resolve() for each in os.environ.get(_CEILINGS_ENV_VAR, "").split(os.pathsep) if each}
+    folder = folder.resolve()
+    if os.path.lexists(folder / ".git"):
+        return folder
+    for parent in folder.parents:
+        if parent in ceilings or parent.stat().st_dev != folder.stat().st_dev:
+            return None
+        if os.path.lexists(parent / ".git") and not _is_empty_folder(parent / ".git"):
+            return parent
+    return None
+
+
+def _is_empty_folder(path: Path) -> bool:
+    return path.is_dir() and os.access(path, os.R_OK) and not any(path.iterdir())
+
+
+def output(folder: Path, *arguments: str, answers: Collection[int] = ()) -> bytes:
+    """Return the output of a git command, which is empty outside of a repository. `answers` is as in `run`."""
+    environment = dict(os.environ)
+    if top := _top(folder):
+        # Git would skip a damaged `.git`, and answer for a repository further up.
+        environment[_CEILINGS_ENV_VAR] = str(top.parent)
+    elif "GIT_DIR" not in environment:
+        return b""
+    return run([*_GIT, *arguments], folder, environment, answers=answers)
+
+
+def check(folder: Path) -> None:
+    """Raise `GitFailed` unless git can read the index and the last commit. Call this before you change files."""
+    output(folder, "--no-optional-locks", "status", "--porcelain", "--", ".")
+    _last_commit(folder)
+
+
+def check_index_is_free(folder: Path) -> None:
+    """Raise `GitFailed` if `stage` could not write the index, for example because it is locked."""
+    output(folder, "update-index", "--force-write-index")
 
 
 def names(folder: Path, command: str, *arguments: str) -> set[str]:
     """Return the files that a git command lists."""
-    listed = output(folder, command, "-z", *arguments) or b""
+    listed = output(folder, command, "-z", *arguments)
     return {os.fsdecode(name) for name in listed.split(b"\0") if name}
 
 
@@ -40,25 +101,49 @@ def unmerged(folder: Path) -> set[str]:
 
 def content(folder: Path, revision: str, name: str) -> bytes | None:
     """Return a file as it is in a commit, or in a stage of the index such as ":2". Return None if it is not there."""
-    return output(folder, "cat-file", "blob", f"{revision}:./{name}")
+    if blob := _object(folder, f"{revision}:./{name}"):
+        return output(folder, "cat-file", "blob", blob)
+    if not revision.startswith(":") and _object(folder, revision):
+        output(folder, "ls-tree", revision, "--", name)  # this fails if the file is absent because a tree is lost
+    return None
+
+
+def _object(folder: Path, name: str) -> str:
+    """Return the hash that a name stands for, or "" if there is none."""
+    return output(folder, "rev-parse", "--verify", "--quiet", name, answers=[NO_SUCH_REVISION]).decode().strip()
+
+
+def _last_commit(folder: Path) -> str:
+    """Return the hash of HEAD, or "" if the branch has no commits yet."""
+    head = _object(folder, "HEAD")
+    if not head:
+        output(folder, "symbolic-ref", "HEAD")  # this fails if the branch is damaged
+    return head
+
+
+def _both_sides(folder: Path) -> list[str]:
+    """Return the arguments that select the history of the current branch, and that of an unfinished merge or rebase."""
+    # `--ignore-missing` applies to the names behind it. There, it would also hide that the last commit is lost.
+    head = ["HEAD"] if _last_commit(folder) else []
+    return ["--full-history", "--date-order", *head, "--ignore-missing", "MERGE_HEAD", "REBASE_HEAD"]
 
 
 def commits(folder: Path, name: str) -> list[str]:
     """Return the commits that have changed a file, beginning with the latest."""
-    return (output(folder, "rev-list", *_BOTH_SIDES, "--", name) or b"").decode().split()
+    return output(folder, "rev-list", *_both_sides(folder), "--", name).decode().split()
 
 
 def added_lines(folder: Path, name: str) -> bytes:
     """Return all lines that a file has ever had."""
     options = ("--format=", "--unified=0", "--root", "-m", "--text", "--no-color", "--no-ext-diff")
-    patches = output(folder, "log", *options, *_BOTH_SIDES, "--", name) or b""
+    patches = output(folder, "log", *options, *_both_sides(folder), "--", name)
     return b"\n".join(line[1:] for line in patches.splitlines() if line.startswith(b"+"))
 
 
 def stage(folder: Path, files: Collection[str]) -> None:
-    """Put these files, or their deletion, into the index. This marks them as resolved. Raises `BadUsage`."""
-    if files and output(folder, "update-index", "--add", "--remove", "--", *files) is None:
-        raise BadUsage("the files are repaired, but git cannot record this. Run git add -A to see why")
+    """Put these files, or their deletion, into the index. This marks them as resolved."""
+    if files:
+        output(folder, "update-index", "--add", "--remove", "--", *files)
 
 
 def incoming(folder: Path) -> str:

@@ -33,6 +33,7 @@ def update(source: str = "", repository: Path | None = None) -> int:
         )
     if source and Path(source).resolve() == repository.resolve():
         raise BadUsage(f"{source} is this repository. Name the newer handout that your course has published")
+    git.check(repository)
     with TemporaryDirectory() as scratch:
         handout = _fetched(source, Path(scratch)) if source else Path(scratch)
         if not source:
@@ -53,7 +54,9 @@ def update(source: str = "", repository: Path | None = None) -> int:
     if not changes.changed and not resolution.resolved:
         if not source:
             print("Nothing needed a repair. To get a newer release, add the address of your course's handout.")
-    elif git.tracked(repository) and (resolution.resolved or git.output(repository, "status", "--porcelain")):
+    elif git.tracked(repository) and (
+        resolution.resolved or git.output(repository, "status", "--porcelain", "--", ".")
+    ):
         print(f"Now commit: {git.next_command(repository)}")
     return EXIT_PASSED
 
@@ -131,6 +134,8 @@ def _fetched(source: str, scratch: Path) -> Path:
             shutil.unpack_archive(place, scratch)
         except (shutil.ReadError, OSError, ValueError) as error:
             raise BadUsage(f"cannot unpack {source}: {error}") from None
+    elif not shutil.which("git"):
+        raise BadUsage(f"cannot read {source} without git. Install git, or name a handout's folder or archive")
     elif subprocess.run([*CLONE_COMMAND, "--", source, scratch], check=False).returncode:
         raise BadUsage(f"cannot read {source}. Name a handout: a folder, an archive or a git repository")
     lists = list(scratch.glob(f"**/{CHECKSUM_FILE}"))
