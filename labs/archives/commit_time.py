@@ -6,8 +6,6 @@ its references and objects.
 
 import os
 import re
-import shutil
-import subprocess
 import tempfile
 from collections.abc import Collection
 from datetime import UTC, datetime
@@ -18,6 +16,8 @@ from labs.archives import unpacking
 from labs.archives.limited_process import SubmissionRefused
 from labs.archives.whole_handout import WORK_FOLDER
 from labs.course.submission import CONFIG_FILE
+from labs.support.text import printable_line, truncate_middle
+from labs.update import git
 
 _NEEDED_GIT_FILES: Final = re.compile(
     r"(?P<repository>(.*/)?\.git)/(?P<file>HEAD|shallow|packed-refs|refs/heads/.+|objects/(pack|[0-9a-f]{2})/[\w.-]+)"
@@ -34,7 +34,7 @@ def last_commit_time(
     """Return the time of the last commit that has changed `files`, in ISO format, or "". Raises `SubmissionRefused`.
 
     `files` are the sources of the graded labs, and `others` the submission's other files, as paths in `source`.
-    `unpacking.unpack` explains the other arguments. If git cannot tell when the files changed, the last commit of all
+    `unpacking.unpack` explains the other arguments. If no commit has changed the files, the last commit of all
     counts. Of several repositories, the latest time counts.
     """
     trusted = trusted or source.parent
@@ -51,7 +51,7 @@ def last_commit_time(
         times = [
             _time(copy, _last_change(copy, _below(top, files), _below(top, others)))
             for top, copy in copies.repositories.items()
-            if (copy / "objects").is_dir()
+            if _has_commits(copy)
         ]
     if copies.has_pointer and not times:
         raise SubmissionRefused(".git is only a file that names another folder")
@@ -127,15 +127,24 @@ def _below(top: Path, files: Collection[Path]) -> set[Path]:
     return {file.relative_to(top) for file in files if file.is_relative_to(top)}
 
 
-def _git(repository: Path, *words: str, stdin: str = "") -> bytes:
-    """Return the output of a command, which is empty if the command fails."""
-    if not (git := shutil.which("git")):
-        raise SubmissionRefused("git is not installed")
-    (repository / "refs").mkdir(exist_ok=True)
-    command = [git, "--bare", f"--git-dir={repository}", *words]
-    environment = {"GIT_CONFIG_NOSYSTEM": "1"}
-    result = subprocess.run(command, input=stdin.encode(), capture_output=True, env=environment, check=False)
-    return b"" if result.returncode else result.stdout
+def _git(repository: Path, *words: str, stdin: str = "", answers: Collection[int] = ()) -> bytes:
+    """Return the output of a command, as `git.run` does. Raises `SubmissionRefused` with git's message."""
+    command = ["git", "--bare", "--git-dir=.", *words]
+    environment = {"GIT_CONFIG_NOSYSTEM": "1", "PATH": os.pathsep.join(map(os.path.abspath, os.get_exec_path()))}
+    try:
+        return git.run(command, repository, environment, os.fsencode(stdin), answers)
+    except git.GitFailed as error:
+        message = " ".join(truncate_middle(error.reason).split())
+        raise SubmissionRefused(f"git fails: {printable_line(message)}") from None
+
+
+def _has_commits(repository: Path) -> bool:
+    """Whether anything was committed. If so, HEAD must lead to a commit."""
+    for name in ("refs", "objects"):  # git needs these folders even if they are empty
+        (repository / name).mkdir(exist_ok=True)
+    if _git(repository, "rev-parse", "--verify", "--quiet", "HEAD", answers=[git.NO_SUCH_REVISION]):
+        return True
+    return b"commit" in _git(repository, "cat-file", "--batch-all-objects", "--batch-check=%(objecttype)").split()
 
 
 def _last_change(repository: Path, files: set[Path], others: set[Path]) -> str:
@@ -154,13 +163,9 @@ def _last_change(repository: Path, files: set[Path], others: set[Path]) -> str:
 
 
 def _time(repository: Path, commit: str) -> str:
-    """Return the later of the author's and the committer's time of a commit, or "" if the repository has none."""
+    """Return the later of the author's and the committer's time of a commit."""
     header = _git(repository, "cat-file", "commit", commit).partition(b"\n\n")[0]
     times = re.findall(rb"(?m)^(?:author|committer) .*> (\d{1,10}) [-+]\d+$", header)
-    if len(times) == 2:
-        return datetime.fromtimestamp(max(map(int, times)), UTC).isoformat(" ")
-    names_a_branch = (repository / "HEAD").is_file() and (repository / "HEAD").read_bytes().startswith(b"ref: ")
-    has_branches = (repository / "packed-refs").exists() or (repository / "refs/heads").exists()
-    if names_a_branch and not has_branches and not (repository / "objects/pack").exists():
-        return ""  # files were added, but never committed
-    raise SubmissionRefused("git does not find it")
+    if len(times) != 2:
+        raise SubmissionRefused("it has no valid date")
+    return datetime.fromtimestamp(max(map(int, times)), UTC).isoformat(" ")

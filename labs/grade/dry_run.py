@@ -19,7 +19,7 @@ from labs.grade.ledger.suggested_commands import CommandBuilder
 from labs.grade.output.result_files import HAND_INS_FOLDER
 from labs.grade.output.summary import times_of
 from labs.grade.running import concurrency
-from labs.grade.running.copy_submissions import Submission, import_submission
+from labs.grade.running.copy_submissions import Submission, import_submission, warn_of_unread_commits
 from labs.grade.running.grader import GradingResources
 from labs.grade.running.known_hand_ins import KnownHandIns
 from labs.grade.running.submission_store import inactive_folder
@@ -45,6 +45,7 @@ def inspect(
                 files = inactive_folder(each.work(), Path(folder))
                 missing[each.digest] = missing_labs.of_submission(course, each.packages, files)
             unpacking.discard(Path(folder, HAND_INS_FOLDER))
+    warn_of_unread_commits(submissions)
     return submissions, missing
 
 

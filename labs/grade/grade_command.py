@@ -35,7 +35,7 @@ from labs.grade.ledger.suggested_commands import CommandBuilder
 from labs.grade.output import github_actions, provenance, result_files, summary
 from labs.grade.output.publishing import prepare, publish, write_class
 from labs.grade.running import submission_store
-from labs.grade.running.copy_submissions import Submission, import_submission
+from labs.grade.running.copy_submissions import Submission, import_submission, warn_of_unread_commits
 from labs.grade.running.grader import Grader, GradingResources, make_console
 from labs.grade.running.known_hand_ins import KnownHandIns
 from labs.scoring.pass_rate import Policy
@@ -120,6 +120,7 @@ def grade(request: GradeOptions) -> int:
             _announce_column(journal, request, _header(journal, request, []))
         hand_ins = _known(journal, request, entries)
         submissions = [import_submission(request.course, entry, request.out, hand_ins) for entry in entries]
+        warn_of_unread_commits(submissions)
         if journal.header is None:
             header = _header(journal, request, submissions)
             _announce_column(journal, request, header)

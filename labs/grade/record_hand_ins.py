@@ -157,7 +157,7 @@ def students_to_redate(before: Ledger, after: Ledger, received: list[Submission]
     counting = [work for work in works if counted_hand_in.are_same(work, after.students[work.id].work)]
     if without_time := [work.id for work in counting if _lacks_time(after, after.students[work.id])]:
         return without_time
-    if any(each.has_moved_on or each.is_handout or each.commit for each in received):
+    if any(each.has_moved_on or each.is_repository for each in received):
         # Staff collect repositories again and again, each time with the time of that day.
         print("No work is new, so no time changes. To correct a time, use lab regrade with --student and --handed-in")
         return []

@@ -89,6 +89,17 @@ def test_a_damaged_repository_needs_attention_and_its_settings_are_not_used(offi
     assert column("days_late") == ["", "0", "0", ""]
 
 
+def test_staff_see_the_message_of_git_even_without_a_due_date(office):
+    for name in ("ann", "bo"):
+        write(Path("class", name), GOOD)
+        commit(f"class/{name}", "2026-03-01T10:00Z")
+    Path("class/ann/.git/HEAD").write_text("0123" * 10)
+    warning = "Warning: cannot read the last commit of ann: git fails: fatal: bad object"
+    assert warning in office.lab(f"grade class {OUT} --dry-run")
+    assert warning in office.lab(f"grade class {OUT}")
+    assert column() == ["10", "10"]
+
+
 # --- Moodle ----------------------------------------------------------------------------------------------------------
 
 

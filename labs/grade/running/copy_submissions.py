@@ -1,7 +1,7 @@
 """Copy submissions into an output folder, and decide which work each student has from now on."""
 
 import shutil
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from dataclasses import replace as replace_fields
@@ -27,7 +27,7 @@ from labs.grade.output import result_files
 from labs.grade.running import known_hand_ins, submission_store
 from labs.grade.running.known_hand_ins import KnownHandIns, StoredHandIn
 from labs.support.exit_status import BadUsage
-from labs.support.text import printable_filename, shown_part
+from labs.support.text import printable_filename, printable_line, shown_part
 
 WorkByStudent = Mapping[str, Work]
 """The work of each student, by id."""
@@ -65,6 +65,11 @@ class Submission:
     """Whether it differs from a known hand-in only outside the graded labs. Then `digest` is that of the known one."""
     changed: Sequence[str] = ()
     """If it is a new hand-in from a repository, the sources in which it differs from the one that counts."""
+
+    @property
+    def is_repository(self) -> bool:
+        """Whether it is a whole handout or a clone, even one that git cannot read."""
+        return self.is_handout or bool(self.commit or self.commit_error)
 
     def work(self, graded: Collection[str] = ()) -> Work:
         """Return what the journal records about it, if these packages are graded."""
@@ -141,11 +146,11 @@ def _recognise(
     with suppress(SubmissionRefused):  # in doubt, the hand-in is new
         if same := run_with_limits(known_hand_ins.with_same_sources, course, folder, graded, stored):
             submission.digest, submission.has_moved_on = same.work.digest, True
-            if submission.is_handout or submission.commit:  # an archive keeps the fingerprint that `lab pack` printed
+            if submission.is_repository:  # an archive keeps the fingerprint that `lab pack` printed
                 submission.fingerprint = same.work.fingerprint
             unpacking.discard(folder)
             shutil.copytree(same.folder, folder, symlinks=True)
-        elif submission.is_handout or submission.commit:
+        elif submission.is_repository:
             submission.changed = run_with_limits(known_hand_ins.changed_sources, course, folder, graded, stored[0])
 
 
@@ -207,6 +212,16 @@ def _commit_time(
         if package not in borrowed and not starter.has_code(init):
             others.update((place / init.name, origins[init]))
     return commit_time.last_commit_time(entry.source, entry.only, entry.trusted, files, others)
+
+
+def warn_of_unread_commits(submissions: Iterable[Submission]) -> None:
+    """Print each reason why a last commit cannot be read, with the students whom it concerns."""
+    students: dict[str, list[str]] = {}
+    for submission in submissions:
+        if submission.commit_error:
+            students.setdefault(submission.commit_error, []).append(submission.entry.id)
+    for reason, names in students.items():
+        print(printable_line(f"Warning: cannot read the last commit of {unpacking.abbreviated_list(names)}: {reason}"))
 
 
 # --- which work counts -----------------------------------------------------------------------------------------------
