@@ -146,11 +146,17 @@ def _set_up_path(jail: Jail, toolchains: Toolchains) -> Path:
 
 
 def _copy(source: Path, target: Path) -> None:
-    """Copy a file or folder, with hard links if the file system allows that."""
+    """Copy a file or folder, with hard links if the file system allows that. Raises `OSError`."""
+    if not os.path.lexists(source):  # not every installation has all the usual folders
+        return
     target.parent.mkdir(parents=True, exist_ok=True)
-    status = subprocess.call(["cp", "-alT", source, target], stderr=subprocess.DEVNULL)
-    if status != 0:  # copy the files that could not be linked
-        subprocess.call(["cp", "-anT", source, target], stderr=subprocess.DEVNULL)
+    if subprocess.call(["cp", "-alT", source, target], stderr=subprocess.DEVNULL) == 0:
+        return
+    # Some files may have been linked. Writing into them would change the originals.
+    command = ["cp", "-aT", "--remove-destination", str(source), str(target)]
+    copied = subprocess.run(command, capture_output=True, text=True, errors="replace", check=False)
+    if copied.returncode:
+        raise OSError(f"{source} cannot be copied into the sandbox: {copied.stderr.strip()}")
 
 
 def _try_compiler(jail: Jail, code: Path, request: BuildRequest) -> None:

@@ -185,7 +185,7 @@ def _rust_channel(build: Build) -> str:
 
 
 def _ask(*words: str) -> str:
-    """Return what a program prints, or "" if it fails."""
+    """Return what a program prints, or "" if it fails. The build then runs the same program, and shows its message."""
     environment = {"HOME": str(Path.home()), **os.environ, "RUSTUP_AUTO_INSTALL": "0"}
     try:
         return subprocess.check_output(words, cwd="/", env=environment, stderr=subprocess.DEVNULL, text=True).strip()
@@ -209,6 +209,7 @@ def go_cache(words: Sequence[str], environment: Mapping[str, str]) -> str:
     # The kit's build tags change the compiled library, so they get a folder of their own.
     folder = Path(f"{installed.cache}-labs", f"{installed.name}-kit" if tags else installed.name)
     ours = {**allowed_environment(), **environment, **installed.environment(), "GOCACHE": str(folder / "go-build")}
+    # A failure only costs time: the build compiles what the cache lacks, and shows Go's message if that fails, too.
     subprocess.run(["go", "build", *tags, *GO_LIBRARY], cwd="/", env=ours, capture_output=True, check=False)
     return str(folder)
 
