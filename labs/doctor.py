@@ -21,7 +21,7 @@ from labs.building.go_simulation_build import toolchain
 from labs.course.submission import default_submission
 from labs.go import go_submission, installation
 from labs.machine import available_resources, load_monitor, machine_limits
-from labs.sandbox import layers
+from labs.sandbox import apparmor, layers
 from labs.support import disk_space
 from labs.support.exit_status import LimitReached
 from labs.support.files import allows_symlinks
@@ -57,6 +57,8 @@ class MachineCheck:
     """False if a part of the harness will not work because of this result."""
     consequence: str = ""
     """The consequence for a run, if there is one."""
+    advice: str = ""
+    """A longer text for below the table, where a command in it can be copied."""
 
 
 def run_checks(announce: ProgressCallback = ignore_progress) -> list[MachineCheck]:
@@ -180,11 +182,18 @@ def _uvloop() -> MachineCheck:
 
 
 def _runtimes() -> MachineCheck:
-    versions = [_version(program, argument) for program, argument in RUNTIMES.items()]
-    installed = ", ".join(version for version in versions if version)
-    missing = [program for program in RUNTIMES if shutil.which(program) is None]
+    found, missing = [], []
+    for program, argument in RUNTIMES.items():
+        if shutil.which(program) is None:
+            missing.append(program)
+            continue
+        try:
+            found.append(_version(program, argument))
+        except (OSError, subprocess.SubprocessError) as error:
+            found.append(f"{program}, which does not run ({_message(error)})")
+            missing.append(program)
     consequence = f"submissions whose lab.toml needs {' or '.join(missing)} cannot be run"
-    return _check("Other languages", installed or "none", not missing, consequence)
+    return _check("Other languages", ", ".join(found) or "none", not missing, consequence)
 
 
 def _go() -> list[MachineCheck]:
@@ -193,7 +202,9 @@ def _go() -> list[MachineCheck]:
     if mine is None or not go_submission.is_root(mine):
         return []
     missing = go_submission.missing_compiler(mine, chosen_in=mine)
-    version = installation.version_text(mine).replace("go", "go ") or "not installed"
+    version = installation.version_text(mine).replace("go", "go ")
+    if not version:
+        version = "does not run" if shutil.which("go") else "not installed"
     return [_check("Go", version, not missing, f"install {missing}")]
 
 
@@ -214,15 +225,16 @@ def _go_simulation(announce: ProgressCallback) -> list[MachineCheck]:
 
 
 def _version(program: str, argument: str) -> str:
-    """Return the program's name and version, or an empty string if it is not installed."""
-    if shutil.which(program) is None:
-        return ""
-    try:
-        process = subprocess.run([program, argument], capture_output=True, text=True, timeout=10, check=True)
-    except (OSError, subprocess.SubprocessError):
-        return f"{program}, which does not run"
-    number = re.search(r"\d+(\.\d+)+", process.stdout)
-    return f"{program} {number[0]}" if number else program
+    """Return the program's name and version. Raises `OSError` and `SubprocessError`."""
+    process = subprocess.run([program, argument], capture_output=True, timeout=10, check=True)
+    number = re.search(rb"\d+(\.\d+)+", process.stdout)
+    return f"{program} {number[0].decode()}" if number else program
+
+
+def _message(error: Exception) -> str:
+    """Return the error output of a program that has failed, or else Python's description of the failure."""
+    output = error.stderr if isinstance(error, subprocess.CalledProcessError) else b""
+    return " ".join(output.decode(errors="replace").split()) or str(error)
 
 
 def _sandbox() -> list[MachineCheck]:
@@ -243,10 +255,14 @@ def _sandbox() -> list[MachineCheck]:
             return layers.explain_missing_layers(missing & layers.FILE_ISOLATION_LAYERS, probed.exposed)
         return layers.explain_missing_layers({name}, probed.exposed)
 
-    return [
+    checks = [
         MachineCheck(f"Sandbox: {layer.name}", layer.found, layer.works, "" if layer.works else consequence(layer.name))
         for layer in probed.layers
     ]
+    if remedy := apparmor.advice(probed.layers):
+        advice = f"Only for staff: lab grade runs one submission at a time on this machine. {remedy}"
+        checks.append(MachineCheck("Sandbox: namespaces", "not allowed", False, "matters only if you grade", advice))
+    return checks
 
 
 def _timers() -> MachineCheck:

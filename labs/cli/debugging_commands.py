@@ -296,5 +296,8 @@ def doctor(course: Course) -> int:
     for finding in findings:
         table.add_row(finding.name, Text(finding.found, "green" if finding.ok else "yellow"), Text(finding.consequence))
     Console().print(table)
+    for finding in findings:
+        if finding.advice:
+            click.echo(f"{finding.advice}\n")
     click.echo(conclusion(findings))
     return EXIT_PASSED

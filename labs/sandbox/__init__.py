@@ -10,6 +10,7 @@
 * `emulation`, `emulated_launcher`: The same restrictions on a student's machine, for `lab pack`. They protect nothing.
 * `toolchains`: Finds the compilers of a build, wherever they are installed.
 * `layers`, `feature_detection`: The sandbox's independent protections ("layers"), and the test of which ones work here.
+* `apparmor`: Recognises Ubuntu's restriction of user namespaces, and names the remedy.
 * `policy`: The sandbox of one run: the active layers, and the files that servers may read.
 * `jail`: What all servers of a submission share: a group of users, and a compiled copy of the code.
 * `bytecode_cache`: Compiles a submission's modules once for all its servers.

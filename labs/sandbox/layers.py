@@ -42,6 +42,8 @@ LAYER_DESCRIPTIONS: Final[dict[LayerName, str]] = {
 """A short description of each layer of the sandbox."""
 FILE_ISOLATION_LAYERS: Final[frozenset[LayerName]] = frozenset({"landlock", "processes"})
 """If both of these layers are missing, servers can share files, and so talk to each other when their link is cut."""
+PARALLEL_GRADING_LAYERS: Final[frozenset[LayerName]] = frozenset({"landlock", "network", "processes"})
+"""If one of these layers is missing, submissions that run at the same time can disturb each other."""
 
 
 class NoSandbox(BadUsage):
@@ -79,6 +81,8 @@ def explain_missing_layers(missing: Collection[LayerName], exposed: bool = False
         return "submissions could change their grades. Use another machine to grade, or --no-sandbox if you trust them"
     if "links" in missing or FILE_ISOLATION_LAYERS.issubset(missing):
         return "submissions can ignore cut links, so tests with partitions may pass although they should fail"
+    if not PARALLEL_GRADING_LAYERS.isdisjoint(missing):
+        return "other layers protect the grades, but by default lab grade runs one submission at a time"
     return "you need not do anything, because other layers protect the grades"
 
 

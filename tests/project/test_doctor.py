@@ -26,10 +26,10 @@ def test_the_runtimes_of_other_languages_are_found(tmp_path: Path, monkeypatch: 
 
 def test_a_missing_or_broken_runtime_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
-    runtime(tmp_path, "node", "exit 1")
+    runtime(tmp_path, "node", "echo libnode.so is missing >&2; exit 1")
     finding = doctor._runtimes()
-    assert (finding.found, finding.ok) == ("node, which does not run", False)
-    assert finding.consequence == "submissions whose lab.toml needs go cannot be run"
+    assert (finding.found, finding.ok) == ("node, which does not run (libnode.so is missing)", False)
+    assert finding.consequence == "submissions whose lab.toml needs node or go cannot be run"
 
 
 def test_what_to_install_is_shown_with_its_brackets(monkeypatch: pytest.MonkeyPatch) -> None:
