@@ -47,18 +47,18 @@ def _top(folder: Path) -> Path | None:
     """Return the nearest folder with a `.git`, as far up as git would search, or None."""
     ceilings = {Path(each).resolve() for each in os.environ.get(_CEILINGS_ENV_VAR, "").split(os.pathsep) if each}
     folder = folder.resolve()
-    if os.path.lexists(folder / ".git"):
-        return folder
-    for parent in folder.parents:
-        if parent in ceilings or parent.stat().st_dev != folder.stat().st_dev:
+    for each in (folder, *folder.parents):
+        if each != folder and (each in ceilings or each.stat().st_dev != folder.stat().st_dev):
             return None
-        if os.path.lexists(parent / ".git") and not _is_empty_folder(parent / ".git"):
-            return parent
+        if _may_hold_commits(each / ".git"):
+            return each
     return None
 
 
-def _is_empty_folder(path: Path) -> bool:
-    return path.is_dir() and os.access(path, os.R_OK) and not any(path.iterdir())
+def _may_hold_commits(path: Path) -> bool:
+    """Whether a `.git` exists, and is more than an empty folder."""
+    is_empty = os.path.isdir(path) and os.access(path, os.R_OK) and not os.listdir(path)
+    return os.path.lexists(path) and not is_empty
 
 
 def output(folder: Path, *arguments: str, answers: Collection[int] = ()) -> bytes:
