@@ -9,7 +9,7 @@ Foundations:
 * `go`: Solutions in Go: the kit that they build on, the files of a build, and the stacks of goroutines.
 * `course`: The course and its labs, as `course.toml` and the manifests describe them, and the labs of a submission.
 * `building`: Builds a submission in a compiled language, and explains a build that fails.
-* `machine`: The limits and the load of this machine, and how many tests fit on it.
+* `machine`: The limits and the load of this machine, how many tests fit on it, and whether it is to blame.
 
 Evidence:
 
