@@ -1,7 +1,7 @@
-"""Translate the user's settings for the package index between pip and uv, which ignore each other's.
+"""Read the user's settings for pip and uv, which ignore each other's, and translate the common ones.
 
-A tool gets each setting of the other tool that it does not have itself. So a mirror in pip.conf also holds for uv, and
-a mirror in uv.toml also holds for pip. Settings are passed in environment variables, because an address can contain a
+The tool that the user has configured is preferred. If the other one has to install, it gets those of the common
+settings that it does not have itself. Settings are passed in environment variables, because an address can contain a
 password, and every user of a machine can see the arguments of its processes.
 
 This module needs only the standard library, because ./lab uses it before .venv exists. Its functions raise
@@ -19,8 +19,10 @@ from typing import Any, Final
 from labs.support.exit_status import BadUsage
 
 Settings = dict[str, list[str]]
-"""The values of each setting, by the name of pip's option. A switch that is on has the value "1"."""
+"""The values of each setting, by the name of pip's option. A switch is `ON` or `OFF`."""
 
+ON: Final = ["1"]
+OFF: Final = ["0"]
 ETC: Final = Path("/etc")
 UV_VARIABLES: Final = {
     "index-url": ("UV_INDEX_URL", " "),
@@ -38,6 +40,31 @@ LISTS: Final = ("extra-index-url", "find-links", "trusted-host", "constraint")
 """The options of pip that take several values."""
 SOURCES: Final = ("index-url", "extra-index-url", "find-links", "no-index")
 """The options of pip that say where packages come from."""
+CONNECTION: Final = ("proxy", "trusted-host", "client-cert", "keyring-provider")
+"""The options of pip that say how to reach an index. `cert` is left out, because it may be meant for any program."""
+UV_CONNECTION: Final = ("http-proxy", "https-proxy", "no-proxy", "native-tls", "system-certs")
+"""The settings of uv that say how to reach an index, and that are not translated."""
+UV_ONLY: Final = (*UV_CONNECTION, "offline", "cache-dir", "target", "prefix")
+"""The settings of uv that are read, but not passed to pip."""
+
+
+def prefers_pip(root: Path) -> bool:
+    """Whether the user's settings say more to pip than to uv about where packages come from."""
+    return _specificity(pip_settings(root)) > _specificity(uv_settings(root))
+
+
+def _specificity(settings: Settings) -> int:
+    names = {name for name, values in settings.items() if values != OFF}
+    if names.intersection(SOURCES):
+        return 2
+    return 1 if names.intersection(CONNECTION + UV_CONNECTION) else 0
+
+
+def lost_for_pip(root: Path) -> list[str]:
+    """Return the names of the user's settings for uv's connections that pip does not get."""
+    settings = uv_settings(root)
+    logins = sorted(name for name in os.environ if re.fullmatch(r"UV_INDEX_\w+_(USERNAME|PASSWORD)", name))
+    return [name for name in UV_CONNECTION if settings.get(name, OFF) != OFF] + logins
 
 
 def for_uv(root: Path) -> tuple[list[str], dict[str, str]]:
@@ -57,7 +84,7 @@ def for_uv(root: Path) -> tuple[list[str], dict[str, str]]:
 
 def for_pip(root: Path) -> dict[str, str]:
     """Return the environment variables that give pip the settings of uv, in the checkout `root`."""
-    others = {name: values for name, values in uv_settings(root).items() if name not in ("offline", "cache-dir")}
+    others = {name: values for name, values in uv_settings(root).items() if name not in UV_ONLY}
     if others.keys().isdisjoint(SOURCES):
         others.pop("cert", None)  # many programs read SSL_CERT_FILE, so it may be meant for another server than PyPI
     borrowed = _borrow(others, own=pip_settings(root))
@@ -66,7 +93,7 @@ def for_pip(root: Path) -> dict[str, str]:
 
 def _borrow(others: Settings, own: Settings) -> Settings:
     """Return the settings of the other tool that a tool lacks. An index brings its certificates with it."""
-    borrowed = {name: values for name, values in others.items() if name not in own}
+    borrowed = {name: values for name, values in others.items() if name not in own and values != OFF}
     if "index-url" in borrowed:
         borrowed |= {name: others[name] for name in ("cert", "client-cert") if name in others}
     return borrowed
@@ -78,16 +105,18 @@ def _borrow(others: Settings, own: Settings) -> Settings:
 def pip_settings(root: Path) -> Settings:
     """Return the settings that `pip install` would use in the .venv of `root`."""
     files = [_read_ini(file) for file in _pip_files(root)]
-    entries: list[tuple[str, str]] = []
-    for section in ("global", "install"):
-        for file in files:
-            entries += file.items(section) if section in file else []
-    entries += [(name.removeprefix("PIP_"), text) for name, text in os.environ.items() if name.startswith("PIP_")]
-    texts = {_option_name(name): text.strip() for name, text in entries if text.strip()}
+    sections = [
+        [entry for file in files if name in file for entry in file.items(name)] for name in ("global", "install")
+    ]
+    variables = [(name.removeprefix("PIP_"), text) for name, text in os.environ.items() if name.startswith("PIP_")]
+    texts: dict[str, str] = {}
+    for entries in (*sections, variables):
+        latest = {_option_name(name): text.strip() for name, text in entries}
+        texts |= {name: text for name, text in latest.items() if text}  # an empty value only clears its own section
     if bundle := os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("CURL_CA_BUNDLE"):
         texts.setdefault("cert", bundle)
-    if not _is_on(texts.get("no-index", "")):
-        texts.pop("no-index", None)
+    if "no-index" in texts:
+        (texts["no-index"],) = _switch(_is_on(texts["no-index"]))
     if "timeout" in texts:
         texts["timeout"] = texts["timeout"].partition(".")[0]  # uv takes only whole seconds
     if texts.get("keyring-provider") != "subprocess":  # uv has no other
@@ -133,26 +162,31 @@ def _pip_files(root: Path) -> list[Path]:
 
 
 def uv_settings(root: Path) -> Settings:
-    """Return the settings that `uv pip install` would use in `root`, with uv's own `offline` and `cache-dir`."""
-    settings: Settings = {}
+    """Return the settings that `uv pip install` would use in `root`."""
+    general, for_uv_pip = [], []
     for file in _uv_files(root):
         table = _read_uv_table(file)
         try:
-            settings |= _with_urls(_from_uv_table(table | table.get("pip", {})), file.parent)
+            general.append(_with_urls(_from_uv_table(table), file.parent))
+            for_uv_pip.append(_with_urls(_from_uv_table(table.get("pip", {})), file.parent))
         except (AttributeError, TypeError):  # such as [index] in place of [[index]]
             raise BadUsage(f"uv's settings in {file} are not valid. Correct that file") from None
-    settings |= _with_urls(_from_uv_variables(), Path())
-    if "offline" in settings:
-        settings["no-index"] = ["1"]
+    settings: Settings = {}
+    for layer in (*general, *for_uv_pip, _with_urls(_from_uv_variables(), Path())):
+        for name, values in layer.items():  # uv joins lists, and begins with the entries that take precedence
+            settings[name] = values + settings.get(name, []) if name in LISTS else values
+    if settings.get("offline") == ON:
+        settings["no-index"] = ON
     return settings
 
 
 def _from_uv_table(table: dict[str, Any]) -> Settings:
     settings = {}
-    for key in (*SOURCES, "allow-insecure-host", "keyring-provider", "offline", "cache-dir"):
-        value = "1" if table.get(key) is True else table.get(key)
-        if value:
-            name = "trusted-host" if key == "allow-insecure-host" else key
+    for key in (*SOURCES, "allow-insecure-host", "keyring-provider", *UV_ONLY):
+        name, value = "trusted-host" if key == "allow-insecure-host" else key, table.get(key)
+        if isinstance(value, bool):
+            settings[name] = _switch(value)
+        elif value:
             settings[name] = [str(each) for each in value] if isinstance(value, list) else [str(value)]
     for index in table.get("index", []):
         if index.get("explicit") or "url" not in index:
@@ -160,7 +194,7 @@ def _from_uv_table(table: dict[str, Any]) -> Settings:
         if index.get("format") == "flat":
             settings.setdefault("find-links", []).append(index["url"])
             if index.get("default"):
-                settings["no-index"] = ["1"]
+                settings["no-index"] = ON
         elif index.get("default"):
             settings["index-url"] = [index["url"]]
         else:
@@ -173,14 +207,20 @@ def _from_uv_variables() -> Settings:
     for name, (variable, separator) in UV_VARIABLES.items():
         if text := os.environ.get(variable):
             settings[name] = text.split(separator) if separator else [text]
-    for name, variable in (("index-url", "UV_DEFAULT_INDEX"), ("extra-index-url", "UV_INDEX")):
-        if text := os.environ.get(variable):
-            settings[name] = [re.sub(r"^[\w.-]+=", "", each) for each in text.split()]  # it may be NAME=URL
-    if _is_on(os.environ.get("UV_OFFLINE", "")):
-        settings["offline"] = ["1"]
+    if urls := _urls_in("UV_DEFAULT_INDEX"):
+        settings["index-url"] = urls
+    if urls := _urls_in("UV_INDEX"):
+        settings["extra-index-url"] = urls + settings.get("extra-index-url", [])
+    for name in ("offline", "native-tls", "system-certs"):
+        if text := os.environ.get("UV_" + name.upper().replace("-", "_")):
+            settings[name] = _switch(_is_on(text))
     if folder := os.environ.get("UV_CACHE_DIR"):
         settings["cache-dir"] = [folder]
     return settings
+
+
+def _urls_in(variable: str) -> list[str]:
+    return [re.sub(r"^[\w.-]+=", "", each) for each in os.environ.get(variable, "").split()]  # it may be NAME=URL
 
 
 def _with_urls(settings: Settings, folder: Path) -> Settings:
@@ -220,6 +260,10 @@ def _read_uv_table(file: Path) -> dict[str, Any]:
 
 def _is_on(text: str) -> bool:
     return text.lower() in ("1", "true", "yes", "on", "y", "t")
+
+
+def _switch(is_on: bool) -> list[str]:
+    return ON if is_on else OFF
 
 
 def _home() -> Path:

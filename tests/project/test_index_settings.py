@@ -91,6 +91,57 @@ def test_pip_gets_the_settings_of_uv(user, files, variables, expected):
     assert index_settings.for_pip(user(files, **variables)) == expected
 
 
+USER, PROJECT = ".config/uv/uv.toml", "checkout/uv.toml"
+
+
+@pytest.mark.parametrize(
+    ("files", "variables", "is_offline"),
+    [
+        ({USER: "offline = true", PROJECT: "offline = false"}, {}, False),
+        ({USER: "offline = false", PROJECT: "offline = true"}, {}, True),
+        ({USER: "no-index = true", PROJECT: "no-index = false"}, {}, False),
+        ({USER: "[pip]\nno-index = true", PROJECT: "no-index = false"}, {}, True),
+        ({USER: "offline = true"}, {"UV_OFFLINE": "0"}, False),
+        ({USER: "offline = true"}, {"PIP_NO_INDEX": "false"}, False),
+    ],
+)
+def test_a_switch_can_be_turned_off_again(user, files, variables, is_offline):
+    assert index_settings.for_pip(user(files, **variables)) == ({"PIP_NO_INDEX": "1"} if is_offline else {})
+
+
+def test_the_lists_of_uv_are_joined(user):
+    files = {USER: "[[index]]\nurl = 'file:///user'", PROJECT: "extra-index-url = ['file:///project']"}
+    root = user(files, UV_INDEX="file:///first", UV_EXTRA_INDEX_URL="file:///second")
+    urls = index_settings.for_pip(root)["PIP_EXTRA_INDEX_URL"].split()
+    assert urls == ["file:///first", "file:///second", "file:///project", "file:///user"]
+
+
+def test_an_empty_value_clears_a_setting_of_pip(user):
+    files = {"etc/pip.conf": f"[global]\nindex-url = {MIRROR}", ".pip/pip.conf": "[global]\nindex-url ="}
+    assert index_settings.for_uv(user(files)) == ([], {})
+
+
+@pytest.mark.parametrize(
+    ("files", "variables", "prefers_pip"),
+    [
+        ({}, {}, False),
+        ({}, {"PIP_USER": "1", "PIP_NO_INDEX": "0", "REQUESTS_CA_BUNDLE": "/ca.pem"}, False),
+        ({}, {"PIP_INDEX_URL": MIRROR, "UV_CACHE_DIR": "/cache"}, True),
+        ({}, {"PIP_PROXY": OTHER}, True),
+        ({}, {"PIP_INDEX_URL": MIRROR, "UV_INDEX": OTHER}, False),
+        ({USER: f"https-proxy = '{OTHER}'"}, {"PIP_PROXY": OTHER}, False),
+    ],
+)
+def test_the_configured_tool_is_preferred(user, files, variables, prefers_pip):
+    assert index_settings.prefers_pip(user(files, **variables)) == prefers_pip
+
+
+def test_settings_that_pip_does_not_get_are_listed(user):
+    root = user({USER: f"https-proxy = '{OTHER}'\nnative-tls = false"}, UV_INDEX_OURS_USERNAME="ann")
+    assert index_settings.lost_for_pip(root) == ["https-proxy", "UV_INDEX_OURS_USERNAME"]
+    assert index_settings.for_pip(root) == {}
+
+
 def test_an_index_brings_its_certificate(user):
     certificates = {"PIP_CERT": "/pip.pem", "SSL_CERT_FILE": "/uv.pem"}
     assert index_settings.for_pip(user(UV_INDEX_URL=MIRROR, **certificates))["PIP_CERT"] == "/uv.pem"
