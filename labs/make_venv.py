@@ -1,22 +1,29 @@
 """Create a checkout's .venv. ./lab runs this with any Python that it finds, so only the standard library is used here.
 
 ./lab passes a *stamp*: the path of the checkout, followed by a checksum of the files that list its requirements. The
-stamp is saved in .venv/stamp at the very end. If that file is missing, the installation was interrupted, and .venv is
-created again from the beginning.
+stamp is saved in .venv/stamp at the very end. Without that file, .venv is created again from the beginning.
+
+Nothing is installed into .venv itself, so a failure leaves it as it was. The new environment is built in a *staging
+folder*, .venv/.staging-XXXX/new, and gets its stamp there. Then its few entries are renamed into .venv. If that step is
+interrupted, the next ./lab finishes it.
 
 A lock makes sure that two commands that start together do not install everything twice.
 """
 
 import errno
 import fcntl
+import hashlib
 import os
+import re
+import secrets
+import shlex
 import shutil
 import subprocess
 import sys
 import tempfile
 import time
 import venv
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final, TextIO
@@ -25,9 +32,9 @@ if __name__ == "__main__":  # the checkout is not installed yet
     sys.path.insert(0, str(Path(__file__).parents[1]))
 
 from labs.support import disk_space
-from labs.support.exit_status import BadUsage
 from labs.support.file_locks import NO_LOCKS_ERRNOS
-from labs.support.installer import Installer, InstallFailed, site_packages
+from labs.support.installer import Installer, InstallFailed, say, site_packages
+from labs.support.paths import HANDOUT_CHECKSUMS
 
 NEEDED_MB: Final = 150
 """Enough free space for .venv, and also for the temporary files of its installation."""
@@ -35,37 +42,50 @@ MAX_COMPILERS: Final = 4
 """At most this many processes write bytecode. A shared server has many cores, but may allow a user few processes."""
 NOT_COMPILED: Final = ("pip", "setuptools")
 """Large packages that `lab` never imports."""
+STAGING_PREFIX: Final = ".staging-"
+BUILD_FILES: Final = ("requirements.txt", "setup.cfg", "setup.py", "pyproject.toml")
+"""The files of a handout that the installation reads."""
 
 
 def main(root: Path, stamp: str) -> int:
     """Install `root`/.venv, unless it was already made with this `stamp` and this Python. Return an exit status."""
     folder = root / ".venv"
     try:
-        if _read(folder / "stamp") == stamp and _works(folder):
+        if _is_current(root, stamp):
             return 0  # without the lock, because this user may not be allowed to write here
-        if folder.is_symlink() and not _is_free_or_ours(root, folder):
+        if folder.is_symlink() and not _is_free_or_ours(root):
             return _fail(f"{folder} is a link, and would have to be recreated. Remove the link, or empty its target")
         folder.mkdir(exist_ok=True)
         with open(folder / "lock", "a") as lock:  # on NFS, an exclusive lock needs a file that is open for writing
             _take(lock)
             # An NFS client may remember that the stamp was missing. Opening the folder makes it ask the server again.
-            if "stamp" in os.listdir(folder) and not _works(folder):
-                (folder / "stamp").unlink()
-            if _read(folder / "stamp") != stamp:
-                _make(root, folder)
-                (folder / "stamp").write_text(stamp + "\n")
+            for staging in list(folder.glob(f"{STAGING_PREFIX}*")):
+                _finish(staging)
+            if not _is_current(root, stamp):
+                _make(root, stamp)
     except OSError as error:
         return _fail(_explain(error, root))
     except InstallFailed as error:
         status = _fail(f"setting up {folder} failed: {error}")
-        if (root / "labs/release.toml").exists():
-            _say("if a merge or an edit has damaged the course's files, repair them with: ./lab update")
+        if changed := _changed_build_files(root):
+            script = shlex.quote(os.path.join(os.path.relpath(root), "lab"))
+            say(f"your copy of {', '.join(changed)} differs from the course's. To restore it, run: {script} update")
         return status
-    except BadUsage as error:
+    except ValueError as error:  # invalid settings, or a path that `venv` refuses
         return _fail(str(error))
     except KeyboardInterrupt:
         return _fail("interrupted while setting up .venv; the next ./lab starts again", status=130)
     return 0
+
+
+def _changed_build_files(root: Path) -> list[str]:
+    """Return those of `BUILD_FILES` that differ from their release. Outside of a handout, there are none."""
+    digests = {name: digest for digest, name in re.findall(r"(\w+)  (.+)\b", _read(root / HANDOUT_CHECKSUMS))}
+    return [name for name in BUILD_FILES if name in digests and digests[name] != _digest(root / name)]
+
+
+def _digest(file: Path) -> str:
+    return hashlib.sha256(file.read_bytes().replace(b"\r\n", b"\n")).hexdigest() if file.is_file() else ""
 
 
 def _explain(error: OSError, root: Path) -> str:
@@ -75,7 +95,7 @@ def _explain(error: OSError, root: Path) -> str:
         return f"cannot make .venv: {problem}. Free {NEEDED_MB} MB in {_full_places(root)}, and try again"
     if error.errno == errno.EAGAIN:
         return "cannot make .venv: you may start no more processes (see `ulimit -u`). End some, and try again"
-    if error.errno == errno.EACCES:
+    if error.errno == errno.EACCES and not os.access(folder if os.path.exists(folder) else root, os.W_OK):
         return f"cannot make {folder}: you may not write there. Ask its owner to run ./lab, or use a copy of your own"
     if error.filename2 and error.errno in (errno.EPERM, errno.EROFS, errno.ENOTSUP, errno.ENOSYS, errno.EPROTO):
         return f"cannot make a symbolic link in {folder}. Move {root} to your home folder, and try again"
@@ -91,10 +111,32 @@ def _full_places(root: Path) -> str:
     return " and in ".join(map(str, full or places))
 
 
-def _is_free_or_ours(root: Path, folder: Path) -> bool:
-    """Whether the folder is empty, or a working .venv of this checkout. Then `_make` deletes nothing in it."""
-    is_empty = folder.is_dir() and all(entry.name in ("lock", ".DS_Store") for entry in folder.iterdir())
-    return is_empty or (_read(folder / "stamp").startswith(f"{root} ") and _works(folder))
+def _is_free_or_ours(root: Path) -> bool:
+    """Whether .venv is empty, or was made for this checkout. Then `_make` replaces nothing that belongs to others."""
+    folder = root / ".venv"
+    if not folder.is_dir():
+        return False
+    names = {name for name in os.listdir(folder) if not name.startswith(STAGING_PREFIX)}
+    stamps = [folder / "stamp", *folder.glob(f"{STAGING_PREFIX}*/new/stamp")]
+    return names <= {"lock", ".DS_Store"} or any(_stamped_root(file, root) for file in stamps)
+
+
+def _stamped_root(stamp_file: Path, root: Path) -> Path | None:
+    """Return the path in a stamp if it leads to `root`. One folder can have several, such as Desktop and desktop."""
+    path, _ = _split(_read(stamp_file))
+    return Path(path) if os.path.exists(path) and root.samefile(path) else None
+
+
+def _split(stamp: str) -> tuple[str, str]:
+    """Return the path and the checksum of a stamp. The checksum is the output of `cksum`, which has two numbers."""
+    parts = re.fullmatch(r"(.*?)((?: \d+){0,2})", stamp, re.DOTALL)
+    assert parts
+    return parts[1], parts[2].strip()
+
+
+def _is_current(root: Path, stamp: str) -> bool:
+    file = root / ".venv/stamp"
+    return _split(_read(file))[1] == _split(stamp)[1] and bool(_stamped_root(file, root)) and _works(root / ".venv")
 
 
 def _take(lock: TextIO) -> None:
@@ -102,12 +144,12 @@ def _take(lock: TextIO) -> None:
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
-        _say("another ./lab is setting up .venv; waiting for it")
+        say("another ./lab is setting up .venv; waiting for it")
         fcntl.flock(lock, fcntl.LOCK_EX)
     except OSError as error:
         if error.errno not in NO_LOCKS_ERRNOS:
             raise
-        _say("this file system has no locks, so start no other ./lab until .venv is ready")
+        say("this file system has no locks, so start no other ./lab until .venv is ready")
 
 
 def _works(folder: Path) -> bool:
@@ -121,54 +163,93 @@ def _works(folder: Path) -> bool:
     return version == f"{sys.version}\n" and has_files and site_packages(folder).is_dir()
 
 
-def _make(root: Path, folder: Path) -> None:
-    """Install the packages. First create .venv anew, unless its old stamp shows that it belongs to this checkout."""
+def _make(root: Path, stamp: str) -> None:
+    """Build a new environment, and let it replace .venv. It keeps the packages of a working .venv of this checkout."""
     started = time.monotonic()
-    can_be_updated = _read(folder / "stamp").startswith(f"{root} ")
-    (folder / "stamp").unlink(missing_ok=True)
-    if can_be_updated:
-        # Often only the project's version number has changed, for example after `lab update`.
-        _say("this repository has changed; updating .venv")
-        _install(root, folder)
-    else:
-        _say(f"creating .venv with Python {sys.version.split()[0]} (only once)")
-        _empty(folder)
-        try:
-            venv.create(folder, symlinks=True)  # a copy of Python may not find the standard library
-            _install(root, folder)
-        except BaseException:
-            _empty(folder)  # half of a .venv is useless, and it may have filled the disk
-            raise
-    _say(f"ready after {time.monotonic() - started:.0f} s")
+    old_root = _stamped_root(root / ".venv/stamp", root) if _works(root / ".venv") else None
+    root = old_root or root  # the scripts that are kept contain the old path
+    folder = root / ".venv"
+    staging = folder / f"{STAGING_PREFIX}{secrets.token_hex(4)}"  # a killed ./lab may leave its pip running in another
+    new = staging / "new"
+    try:
+        if old_root:
+            # Often only the project's version number has changed, for example after `lab update`.
+            say("this repository has changed; updating .venv")
+            _copy(folder, new, skipped=("lock", "stamp"))
+        else:
+            say(f"creating .venv with Python {sys.version.split()[0]} (only once)")
+            _create(new, settings=folder / "pip.conf")
+        _install(root, new)
+        if not (new / "bin/lab").exists():
+            raise InstallFailed("the installation has reported no error, but the command `lab` is missing")
+        _relocate(new)
+        (new / "stamp").write_bytes(os.fsencode(f"{root} {_split(stamp)[1]}\n"))
+    finally:
+        _finish(staging)
+    say(f"ready after {time.monotonic() - started:.0f} s")
 
 
-def _empty(folder: Path) -> None:
-    """Delete everything in .venv but the lock.
+def _create(new: Path, settings: Path) -> None:
+    venv.create(new, symlinks=True, prompt=".venv")  # a copy of Python may not find the standard library
+    if settings.is_file():
+        shutil.copy(settings, new)
+
+
+def _copy(source: Path, target: Path, skipped: Container[str] = ()) -> None:
+    """Copy a folder with hard links, which take no space. That is safe, because pip and uv replace whole files."""
+    target.mkdir(parents=True)
+    shutil.copymode(source, target)
+    for entry in source.iterdir():
+        if entry.name in skipped or entry.name.startswith((STAGING_PREFIX, ".nfs")):
+            continue
+        if entry.is_symlink():
+            (target / entry.name).symlink_to(entry.readlink())
+        elif entry.is_dir():
+            _copy(entry, target / entry.name)
+        else:
+            try:
+                os.link(entry, target / entry.name)
+            except OSError:  # some file systems have no hard links
+                shutil.copy2(entry, target)
+
+
+def _relocate(new: Path) -> None:
+    """Remove the staging folder from the paths in an environment's scripts, however a tool has quoted them."""
+    detour = os.fsencode(f"/{new.parent.name}/{new.name}")
+    for file in (new / "pyvenv.cfg", *(new / "bin").iterdir()):
+        if file.is_file() and not file.is_symlink() and detour in (content := file.read_bytes()):
+            file.write_bytes(content.replace(detour, b""))
+
+
+def _finish(staging: Path) -> None:
+    """Delete a staging folder. If its environment is complete, first move that into .venv.
 
     NFS renames a deleted file to .nfsXXXX while a process has it open, such as a library of a running `lab`. Such a
     file and its folders cannot be deleted yet, and they do no harm.
     """
-    for entry in folder.iterdir():
-        if entry.is_dir() and not entry.is_symlink():
-            shutil.rmtree(entry, ignore_errors=True)
-    for entry in list(folder.rglob("*")):  # this also raises the errors that were ignored above
-        is_file = entry.is_symlink() or not entry.is_dir()
-        if is_file and entry != folder / "lock" and not entry.name.startswith(".nfs"):
-            entry.unlink()
+    folder, new = staging.parent, staging / "new"
+    if _read(new / "stamp"):
+        for record in (folder / "stamp", *folder.glob("requirements*.txt")):  # `lab check` records its tools there
+            record.unlink(missing_ok=True)
+        for name in sorted(os.listdir(new), key=lambda name: name == "stamp"):
+            if os.path.lexists(folder / name):
+                (folder / name).rename(staging / f"old-{name}")
+            (new / name).rename(folder / name)
+    shutil.rmtree(staging, ignore_errors=True)
 
 
 def _install(root: Path, folder: Path) -> None:
-    installer = Installer(root)
+    installer = Installer(root, folder)
     installer.add_pip()
     old_modules = _modules(folder)
-    _say(f"installing the packages in requirements.txt with {installer.tool}")
+    say(f"installing the packages in requirements.txt with {installer.tool}")
     installer.install_requirements(root / "requirements.txt")
     with _compiling(folder, sorted(file for file, _ in _modules(folder) - old_modules)):
         # The packages for staff are large, and most of their modules are never imported. So they are not compiled.
         if (root / "requirements-staff.txt").exists():
-            _say("installing the packages in requirements-staff.txt")
+            say("installing the packages in requirements-staff.txt")
             installer.install_requirements(root / "requirements-staff.txt")
-        _say("installing this checkout")
+        say("installing this checkout")
         installer.install_checkout()
 
 
@@ -200,17 +281,13 @@ def _compiling(folder: Path, files: list[Path]) -> Iterator[None]:
 
 def _read(path: Path) -> str:
     try:
-        return path.read_text().strip()
+        return os.fsdecode(path.read_bytes()).strip()
     except FileNotFoundError:
         return ""
 
 
-def _say(text: str) -> None:
-    print(f"lab: {text}", file=sys.stderr, flush=True)
-
-
 def _fail(text: str, status: int = 2) -> int:
-    _say(text)
+    say(text)
     return status
 
 

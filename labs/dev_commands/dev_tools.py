@@ -34,7 +34,7 @@ def install_tools(console: Console, requirements: str) -> None:
         return
     console.print(f"installing the tools in {requirements}")
     try:
-        Installer(root()).install_requirements(wanted)
+        Installer(root(), root() / ".venv").install_requirements(wanted)
     except OSError as error:
         raise BadUsage(f"cannot install the tools in {requirements}: {error.strerror}") from None
     installed.write_bytes(wanted.read_bytes())

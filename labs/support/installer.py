@@ -1,8 +1,12 @@
-"""Install packages into a checkout's .venv: with uv if it is on PATH, and with pip if uv is missing or fails.
+"""Install packages into a checkout's .venv, with pip or uv.
+
+The tool that the user has configured is tried first, and otherwise uv, which is quicker. If it fails, the other takes
+over. The user's settings decide where the packages come from, but never where they go.
 
 This module needs only the standard library, because ./lab uses it before .venv exists.
 """
 
+import errno
 import importlib.util
 import os
 import re
@@ -31,21 +35,23 @@ class InstallFailed(BadUsage):
 
 
 class Installer:
-    """Installs packages into `root`/.venv, without bytecode.
+    """Installs packages for the checkout `root` into the virtual environment `venv`, without bytecode.
 
     Its methods raise `InstallFailed`, `BadUsage` for invalid settings, and `OSError`, also if a tool finds a disk full.
     """
 
-    def __init__(self, root: Path) -> None:
+    def __init__(self, root: Path, venv: Path) -> None:
         self._root = root
-        self._python = str(root / ".venv/bin/python")
-        self._packages = site_packages(root / ".venv")
-        self._uv = shutil.which("uv")
+        self._venv = venv
+        self._python = str(venv / "bin/python")
+        self._packages = site_packages(venv)
+        self._tools = _tools_in_order(root)
+        self._lost_for_pip = index_settings.lost_for_pip(root)
 
     @property
     def tool(self) -> str:
         """The name of the tool that is tried first."""
-        return "uv" if self._uv else "pip"
+        return self._tools[0]
 
     def install_requirements(self, file: Path) -> None:
         """Install the packages that a file lists, and those that they need."""
@@ -60,59 +66,88 @@ class Installer:
         if self._has_pip():
             return
         if wheel := _bundled_pip():
-            self._unpack_pip(wheel)
+            # This is the work of `ensurepip`, which takes seconds because it compiles all of pip several times.
+            with zipfile.ZipFile(wheel) as archive:
+                archive.extractall(self._packages)
+            self._write_pip_scripts()
             version = int(wheel.name.removeprefix("pip-").partition(".")[0])
-            if version < FIRST_QUICK_PIP and not self._uv:
+            if version < FIRST_QUICK_PIP and self.tool == "pip":
                 with suppress(InstallFailed):
                     self._with_pip(("--no-input", "--retries", "0", RECENT_PIP), shows_errors=False)
         elif importlib.util.find_spec("ensurepip"):
             _run([self._python, "-I", "-m", "ensurepip", "--default-pip"], {}, "ensurepip")
-        elif self._uv:
+        elif shutil.which("uv"):
             with suppress(InstallFailed):
-                self._with_uv(self._uv, (RECENT_PIP,), shows_errors=False)
+                self._with_uv(("--target", str(self._packages), RECENT_PIP), shows_errors="uv" not in self._tools)
+                self._write_pip_scripts()
+        if not self._has_pip() and "uv" in self._tools:
+            self._tools = ["uv"]
 
     def _install(self, *arguments: str) -> None:
         """Install packages. The arguments must mean the same to `pip install` and to `uv pip install`."""
-        if self._uv:
-            before = set(os.listdir(self._packages))
-            try:
-                self._with_uv(self._uv, arguments)
-                return
-            except InstallFailed:
-                if not self._has_pip():
-                    raise
-            print("lab: uv has failed (see above); trying pip", file=sys.stderr, flush=True)
-            self._uv = None
-            if set(os.listdir(self._packages)) != before:  # pip would take half of a package for all of it
-                arguments = ("--ignore-installed", *arguments)
-        self._with_pip(arguments)
+        before = set(os.listdir(self._packages))
+        try:
+            self._with_first_tool(arguments)
+        except InstallFailed:
+            if len(self._tools) == 1:
+                raise
+            failed = self._tools.pop(0)
+            say(f"{failed} has failed (see above); trying {self.tool}")
+            if set(os.listdir(self._packages)) != before:  # a tool would take half of a package for all of it
+                arguments = ("--ignore-installed" if self.tool == "pip" else "--reinstall", *arguments)
+            self._with_first_tool(arguments)
+
+    def _with_first_tool(self, arguments: tuple[str, ...]) -> None:
+        if self.tool == "uv":
+            self._with_uv(arguments)
+        else:
+            self._with_pip(arguments)
 
     def _has_pip(self) -> bool:
         return (self._packages / "pip").is_dir()
 
-    def _unpack_pip(self, wheel: Path) -> None:
-        """Do the work of `ensurepip`, which takes seconds because it compiles all of pip several times."""
-        with zipfile.ZipFile(wheel) as archive:
-            archive.extractall(self._packages)
+    def _write_pip_scripts(self) -> None:
         for name in ("pip", "pip3", f"pip3.{sys.version_info.minor}"):
             script = Path(self._python).with_name(name)
             script.write_text(f'#!/bin/sh\nexec {shlex.quote(self._python)} -P -m pip "$@"\n')
             mode = script.stat().st_mode
             script.chmod(mode | (mode & 0o444) >> 2)  # everybody who may read it may run it
 
-    def _with_uv(self, uv: str, arguments: tuple[str, ...], shows_errors: bool = True) -> None:
+    def _with_uv(self, arguments: tuple[str, ...], shows_errors: bool = True) -> None:
         options, variables = index_settings.for_uv(self._root)
         # The cache would count against the user's quota as much as .venv does. Its files also keep the permissions of
         # the day when they were unpacked, and the sandbox's servers, which run as other users, must read them.
-        if index_settings.uv_settings(self._root).keys().isdisjoint(("offline", "cache-dir")):
+        settings = index_settings.uv_settings(self._root)
+        if "cache-dir" not in settings and settings.get("offline") != index_settings.ON:
             options.append("--no-cache")
         # Without --project, uv would read its settings in the current folder, which may contain a submission.
         options += ["--quiet", "--link-mode", "copy", "--project", str(self._root), "--python", self._python]
-        _run([uv, "pip", "install", *options, *arguments], variables, "uv", shows_errors)
+        _run(["uv", "pip", "install", *options, *arguments], variables | {"UV_NO_EDITABLE": "0"}, "uv", shows_errors)
 
     def _with_pip(self, arguments: tuple[str, ...], shows_errors: bool = True) -> None:
-        pip = [self._python, "-I", "-m", "pip", "-qq", "--disable-pip-version-check", "install", "--no-compile"]
-        _run([*pip, *arguments], index_settings.for_pip(self._root), "pip", shows_errors)
+        if self._lost_for_pip:
+            say(f"pip does not get these settings of uv: {', '.join(self._lost_for_pip)}")
+            self._lost_for_pip = []
+        # With a second -q, pip would hide that it cannot reach the index, and say only that a package does not exist.
+        pip = [self._python, "-I", "-m", "pip", "--python=", "-q", "--disable-pip-version-check"]
+        variables = index_settings.for_pip(self._root) | {"PIP_DRY_RUN": "0", "PIP_QUIET": "0"}
+        # These cancel the user's settings. Pip ignores an empty variable, and takes an empty prefix for "/".
+        place = ["--no-user", "--target=", f"--prefix={self._venv}", "--root=/"]
+        _run([*pip, "install", "--no-compile", *place, *arguments], variables, "pip", shows_errors)
+
+
+def _tools_in_order(root: Path) -> list[str]:
+    if not shutil.which("uv"):
+        return ["pip"]
+    if places := sorted(index_settings.uv_settings(root).keys() & {"target", "prefix"}):
+        say(f"uv is not used, because its setting `{places[0]}` would install outside of .venv")  # no option cancels it
+        return ["pip"]
+    return ["pip", "uv"] if index_settings.prefers_pip(root) else ["uv", "pip"]
+
+
+def say(text: str) -> None:
+    """Print a message of the setup."""
+    print(f"lab: {text}", file=sys.stderr, flush=True)
 
 
 def site_packages(venv: Path) -> Path:
@@ -133,12 +168,19 @@ def _run(command: list[str], variables: dict[str, str], tool: str, shows_errors:
     """Run a tool. Only its errors are captured, because pip may ask for a password on its standard output."""
     environment = os.environ | variables
     environment.pop("PYTHONDONTWRITEBYTECODE", None)  # or each step of a build would compile setuptools again
-    done = subprocess.run(command, env=environment, stderr=subprocess.PIPE, text=True, errors="replace", check=False)
+    try:
+        done = subprocess.run(command, env=environment, stderr=subprocess.PIPE, errors="replace", check=False)
+    except OSError as error:
+        if error.errno not in (errno.ENOENT, errno.ENOEXEC):  # such as a program for another kind of processor
+            raise
+        done = subprocess.CompletedProcess(command, 1, stderr=f"cannot start {tool}: {error.strerror}")
     if done.returncode == 0:
         return
     for number in DISK_FULL_ERRNOS:
         if re.search(rf"\bErrno {number}\b|os error {number}\b|{os.strerror(number)}", done.stderr):
             raise OSError(number, os.strerror(number))
     if shows_errors:
-        print(done.stderr, end="", file=sys.stderr, flush=True)
+        print(
+            done.stderr.rstrip() or f"{tool} has ended with the status {done.returncode}", file=sys.stderr, flush=True
+        )
     raise InstallFailed(f"{tool} could not install the packages (see above)")

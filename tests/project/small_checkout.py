@@ -100,8 +100,8 @@ class SmallCheckout:
         (self.tools / name).chmod(0o755)
 
     def use_wheels(self):
-        """Tell pip to install from the folder of wheels alone."""
-        self.variables |= {"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(self.wheels)}
+        """Tell both tools to install from the folder of wheels alone. Uv borrows `no-index` from pip."""
+        self.variables |= {"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(self.wheels), "UV_FIND_LINKS": str(self.wheels)}
 
     def start(self, *words, script=None, cwd=None, umask=-1, **variables):
         """Run ./lab."""

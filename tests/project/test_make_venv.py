@@ -7,11 +7,13 @@ import stat
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 
 from labs import make_venv
 from labs.support import installer
+from labs.update.release import write_checksums
 from tests.project.small_checkout import SmallCheckout, use_only
 
 pytestmark = pytest.mark.slow
@@ -42,7 +44,7 @@ def with_uv(checkout):
 def make(with_uv, monkeypatch):
     """Run the setup in this process, where a test can replace system calls. Return its exit status."""
     use_only(with_uv.variables, monkeypatch)
-    return lambda number=1: make_venv.main(with_uv.root, f"{with_uv.root} {number}")
+    return lambda number=1: make_venv.main(with_uv.root, f"{with_uv.root} {number} 100")
 
 
 def write(file, text):
@@ -118,23 +120,58 @@ def test_only_a_slow_pip_is_replaced(with_uv, make, monkeypatch, first_quick, is
 
 
 @pytest.mark.parametrize(
-    ("file", "text", "tool"),
+    ("file", "text", "tools", "expected"),
     [
-        (".config/pip/pip.conf", "[global]\nindex-url = {index}", "uv"),
-        (".pip/pip.conf", "[install]\nno_index = yes\nfind-links =\n  {index}\n  {wheels}", "uv"),
-        (".config/uv/uv.toml", "[[index]]\nurl = '{index}'\ndefault = true", "uv"),
-        (".config/uv/uv.toml", "[[index]]\nurl = '{index}'\ndefault = true", "pip"),
-        (".config/uv/uv.toml", "[pip]\nno-index = true\nfind-links = ['../../../wheels']", "pip"),
+        (".config/pip/pip.conf", "[global]\nindex-url = {index}", "both", "pip"),
+        (".config/pip/pip.conf", "[global]\nindex-url = {index}\nrequire-virtualenv = maybe", "both", "uv"),
+        (".pip/pip.conf", "[install]\nno_index = yes\nfind-links =\n  {index}\n  {wheels}\nabi = none", "both", "uv"),
+        (".config/uv/uv.toml", "[[index]]\nurl = '{index}'\ndefault = true", "both", "uv"),
+        (".config/uv/uv.toml", "[[index]]\nurl = '{index}'\ndefault = true", "pip", "pip"),
+        (".config/uv/uv.toml", "[pip]\nno-index = true\nfind-links = ['../../../wheels']", "pip", "pip"),
     ],
 )
-def test_each_tool_follows_the_settings_of_either(checkout, file, text, tool):
+def test_the_configured_tool_installs_or_else_the_other_with_its_settings(checkout, file, text, tools, expected):
+    """Pip refuses to work with `require-virtualenv = maybe`, and with `abi` alone."""
     write(checkout.home / file, text.format(index=checkout.index.as_uri(), wheels=checkout.wheels))
     if file.endswith("pip.conf"):
         del checkout.variables["PIP_CONFIG_FILE"]
-    if tool == "uv":
+    if tools == "both":
         checkout.add_uv()
     checkout.set_up()
-    assert checkout.installer == tool
+    assert checkout.installer == expected
+
+
+def test_a_setting_that_pip_does_not_get_is_named_once(checkout):
+    checkout.use_wheels()
+    messages = checkout.set_up(UV_INDEX_OURS_PASSWORD="secret")
+    assert messages.count("pip does not get these settings of uv: UV_INDEX_OURS_PASSWORD\n") == 1
+    assert "secret" not in messages
+
+
+@pytest.mark.parametrize("place", ["global", "install", "variables"])
+def test_pip_installs_into_the_venv_whatever_its_settings_say(checkout, tmp_path, place):
+    elsewhere = tmp_path / "elsewhere"
+    settings = dict.fromkeys(("user", "require-virtualenv", "break-system-packages", "dry-run"), "true")
+    settings |= dict.fromkeys(("target", "prefix", "root", "python"), str(elsewhere))
+    checkout.use_wheels()
+    if place == "variables":
+        checkout.variables |= {"PIP_" + name.upper().replace("-", "_"): value for name, value in settings.items()}
+    else:
+        write(
+            tmp_path / "pip.conf", f"[{place}]\n" + "".join(f"{name} = {value}\n" for name, value in settings.items())
+        )
+        checkout.variables["PIP_CONFIG_FILE"] = str(tmp_path / "pip.conf")
+    checkout.set_up()
+    assert not elsewhere.exists()
+    assert not (checkout.home / ".local").exists()
+
+
+@pytest.mark.parametrize(("setting", "expected"), [("target", "pip"), ("prefix", "pip"), ("python", "uv")])
+def test_the_settings_of_uv_send_no_package_elsewhere(with_uv, tmp_path, setting, expected):
+    write(with_uv.home / ".config/uv/uv.toml", f"[pip]\nsystem = true\n{setting} = '{tmp_path}/elsewhere'")
+    with_uv.set_up(UV_SYSTEM_PYTHON="1", VIRTUAL_ENV=str(tmp_path / "elsewhere"))
+    assert with_uv.installer == expected
+    assert not (tmp_path / "elsewhere").exists()
 
 
 def test_uv_ignores_settings_in_the_current_folder(with_uv, tmp_path):
@@ -145,8 +182,9 @@ def test_uv_ignores_settings_in_the_current_folder(with_uv, tmp_path):
 
 
 def test_if_uv_fails_pip_takes_over_with_its_index_and_mends_its_leftovers(checkout):
-    info = checkout.root / f".venv/lib/python3.{sys.version_info.minor}/site-packages/first-1.dist-info"
-    half = f"/bin/mkdir '{info}'; printf 'Name: first\\nVersion: 1\\n' >'{info}/METADATA'"
+    info = f"${{2%/bin/python}}/lib/python3.{sys.version_info.minor}/site-packages/first-1.dist-info"
+    half = f"""until [ "$1" = --python ]; do shift; done
+        /bin/mkdir "{info}"; printf 'Name: first\\nVersion: 1\\n' >"{info}/METADATA" """
     checkout.add_script("uv", f'[ "$1" != --version ] || exit 0\n{half}\necho "uv is unwell" >&2\nexit 2')
     assert "uv is unwell" in checkout.set_up(UV_DEFAULT_INDEX=checkout.index.as_uri())
     assert checkout.installer == "pip"
@@ -178,14 +216,109 @@ def test_a_full_disk_is_named_in_one_line(checkout, said, problem):
     assert said not in done.stderr
 
 
-def test_after_ctrl_c_the_venv_is_created_anew(with_uv, make, monkeypatch):
+def test_a_uv_that_cannot_start_is_named_and_pip_takes_over(checkout):
+    checkout.use_wheels()
+    checkout.add_script("uv", "")
+    (checkout.tools / "uv").write_text("#!/no/such/interpreter\n")
+    assert "cannot start uv" in checkout.set_up()
+
+
+def test_pip_shows_why_it_has_found_no_package(checkout, tmp_path):
+    done = checkout.start(LAB_PYTHON=sys.executable, PIP_NO_INDEX="1", PIP_FIND_LINKS=str(tmp_path / "typo"))
+    assert str(tmp_path / "typo") in done.stderr
+
+
+def test_an_update_is_advised_only_if_a_file_of_the_course_has_changed(with_uv):
+    requirements = with_uv.root / "requirements.txt"
+    write(requirements, "missing==1\n")
+    write_checksums(with_uv.root)
+    write(with_uv.root / "labs/release.toml", "")
+    assert "lab update" not in with_uv.start(LAB_PYTHON=sys.executable).stderr
+    write(requirements, "mistyped==1\n")
+    last_line = with_uv.start(LAB_PYTHON=sys.executable, cwd=with_uv.root).stderr.splitlines()[-1]
+    assert "requirements.txt differs" in last_line
+    assert last_line.endswith(" ./lab update")
+
+
+def test_an_installation_that_has_installed_nothing_is_a_failure(checkout):
+    checkout.use_wheels()
+    checkout.add_script("uv", "exit 0")
+    done = checkout.start(LAB_PYTHON=sys.executable)
+    assert done.returncode == 2
+    assert "the command `lab` is missing" in done.stderr
+
+
+# --- a .venv that works ----------------------------------------------------------------------------------------------
+
+
+def contents(folder):
+    return {file: file.read_bytes() for file in folder.rglob("*") if file.is_file() and not file.is_symlink()}
+
+
+@pytest.mark.parametrize("error", [KeyboardInterrupt, OSError(errno.ENOSPC, ""), installer.InstallFailed("offline")])
+@pytest.mark.parametrize("is_update", [True, False])
+def test_a_failure_at_the_last_step_leaves_the_venv_as_it_was(with_uv, make, monkeypatch, error, is_update):
     assert make(1) == 0
-    (with_uv.packages / "old").touch()
+    if not is_update:
+        monkeypatch.setattr(make_venv, "_works", lambda folder: folder.name != ".venv")  # as for another Python
+    before = contents(with_uv.root / ".venv")
+    with_uv.publish("third", {"third.py": ""})
+    write(with_uv.root / "requirements.txt", "third==1\n")
+    monkeypatch.setattr(installer.Installer, "install_checkout", fail_with(error))
+    assert make(2) == (130 if error is KeyboardInterrupt else 2)
+    assert contents(with_uv.root / ".venv") == before
+
+
+def test_the_venv_works_during_an_update_and_after_it_is_killed(with_uv):
+    with_uv.set_up()
+    write(with_uv.root / "setup.cfg", "changed")
+    (with_uv.tools / "uv").unlink()
+    with_uv.add_script("uv", f'[ "$1" != --version ] || exit 0\n"{with_uv.root}/.venv/bin/lab"\nkill -KILL $PPID')
+    assert with_uv.start().stdout == "42\n"
+    (with_uv.tools / "uv").unlink()
+    with_uv.add_uv()
+    assert "updating .venv" in with_uv.set_up()
+    assert not [*with_uv.root.glob(".venv/.staging*")]
+
+
+@pytest.mark.parametrize("renames", [0, 1, 6])
+def test_an_interrupted_exchange_is_finished_without_installing(with_uv, make, monkeypatch, renames):
+    assert make(1) == 0
+    steps = iter([Path.rename] * renames + [fail_with(KeyboardInterrupt)])
     with monkeypatch.context() as patch:
-        patch.setattr(installer.Installer, "install_checkout", fail_with(KeyboardInterrupt))
+        patch.setattr(Path, "rename", lambda *paths: next(steps)(*paths))
         assert make(2) == 130
+    monkeypatch.setattr(make_venv, "_install", fail_with(AssertionError))
     assert make(2) == 0
-    assert not (with_uv.packages / "old").exists()
+    assert subprocess.check_output([with_uv.root / ".venv/bin/lab"]) == b"42\n"
+
+
+def test_no_script_names_the_staging_folder(checkout, tool):
+    checkout.set_up()
+    assert not [file for file, text in contents(checkout.root / ".venv/bin").items() if b".staging" in text]
+
+
+def test_a_new_venv_keeps_the_settings_in_the_old_one_but_no_record_of_tools(checkout):
+    write(checkout.root / ".venv/pip.conf", f"[global]\nindex-url = {checkout.index.as_uri()}")
+    write(checkout.root / ".venv/requirements-dev.txt", "")
+    del checkout.variables["PIP_CONFIG_FILE"]
+    checkout.set_up()
+    assert (checkout.root / ".venv/pip.conf").exists()
+    assert not (checkout.root / ".venv/requirements-dev.txt").exists()
+
+
+def test_a_stamp_with_another_path_of_the_checkout_is_valid(with_uv, tmp_path):
+    """The link stands for another spelling, which earlier releases have written on macOS."""
+    with_uv.set_up()
+    (tmp_path / "A Checkout 2").symlink_to(with_uv.root)
+    stamp = with_uv.root / ".venv/stamp"
+    stamp.write_text(stamp.read_text().replace("a checkout", "A Checkout 2"))
+    assert with_uv.set_up() == ""
+    (with_uv.root / "labs/make_venv.py").rename(tmp_path / "make_venv.py")
+    assert with_uv.start().stdout == "42\n", "the script needs no setup to see this"
+    (tmp_path / "make_venv.py").rename(with_uv.root / "labs/make_venv.py")
+    write(with_uv.root / "setup.cfg", "changed")
+    assert "updating .venv" in with_uv.set_up()
 
 
 def test_a_moved_venv_is_created_anew(with_uv):
@@ -237,4 +370,4 @@ def test_an_open_file_on_nfs_does_not_stop_a_new_venv(with_uv, make, monkeypatch
 
     monkeypatch.setattr(os, "unlink", unlink_on_nfs)
     assert make() == 0
-    assert os.listdir(with_uv.root / ".venv/lib/old") == [".nfs0001"]
+    assert [file.name for file in with_uv.root.glob(".venv/**/old/*")] == [".nfs0001"]

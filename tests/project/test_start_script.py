@@ -1,5 +1,7 @@
 """Test the script ./lab, which finds a Python, creates .venv if needed, and starts the command."""
 
+import shlex
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -95,6 +97,56 @@ def test_an_up_to_date_venv_is_used_without_setup(checkout):
 def test_a_python_with_another_name_is_found(checkout, name):
     add_python(checkout, name, version_is_new=True, has_venv=True)
     assert checkout.start().stdout == f"{name} sets up\n"
+
+
+def test_the_python_of_a_mac_without_developer_tools_is_skipped(checkout):
+    checkout.add_script("python3", "echo 'xcode-select: note: No developer tools were found' >&2; exit 1")
+    add_python(checkout, "python3.12", version_is_new=True, has_venv=True)
+    done = checkout.start()
+    assert (done.stdout, done.stderr) == ("python3.12 sets up\n", "")
+
+
+def test_the_path_of_the_checkout_comes_from_the_system_and_not_from_the_shell(checkout):
+    """On macOS, only the program `pwd` knows the true spelling."""
+    checkout.add_script("python3", 'case $2 in *make_venv.py) echo "$3"; exit 7;; esac')
+    true_spelling = checkout.root.with_name("true spelling")
+    true_spelling.symlink_to(checkout.root)
+    checkout.add_script("pwd", f"echo '{true_spelling}'")
+    assert checkout.start().stdout == f"{true_spelling}\n"
+
+
+# --- a handout with a conflict ---------------------------------------------------------------------------------------
+
+
+@pytest.fixture
+def conflicted(checkout):
+    for tool in ("grep", "mktemp", "rm", "sed"):
+        (checkout.tools / tool).symlink_to(shutil.which(tool))
+    add_python(checkout, "python3", version_is_new=True, has_venv=True)
+    (checkout.root / "labs/release.toml").touch()
+    (checkout.root / "setup.cfg").write_text("<<<<<<< HEAD\n")
+    return checkout
+
+
+def test_the_command_for_the_repair_can_be_pasted(conflicted, tmp_path):
+    script = tmp_path / "Ann's lab"
+    script.symlink_to(conflicted.root / "lab")
+    assert shlex.split(conflicted.start(script=script).stderr.partition("run: ")[2]) == [str(script), "update"]
+
+
+@pytest.mark.parametrize("top", [".", ".."])
+@pytest.mark.parametrize("failing", ["rev-list", "archive", "-xf"])
+def test_an_update_stops_with_the_message_of_git_or_tar(conflicted, top, failing):
+    (conflicted.root / top / ".git").mkdir()
+    for tool in ("git", "tar"):
+        conflicted.add_script(tool, f'case "$*" in *" {failing} "* | "{failing} "*) echo no >&2; exit 1;; esac; echo 1')
+    done = conflicted.start("update")
+    assert (done.returncode, done.stdout) == (2, "")
+    assert done.stderr.startswith("no\nlab: cannot read the course's files from git")
+
+
+def test_an_update_outside_of_a_repository_needs_no_git(conflicted):
+    assert conflicted.start("update").stdout == "python3 sets up\n"
 
 
 # --- a real .venv ----------------------------------------------------------------------------------------------------
