@@ -16,7 +16,6 @@ import hashlib
 import os
 import re
 import secrets
-import shlex
 import shutil
 import subprocess
 import sys
@@ -31,7 +30,7 @@ from typing import Final, TextIO
 if __name__ == "__main__":  # the checkout is not installed yet
     sys.path.insert(0, str(Path(__file__).parents[1]))
 
-from labs.support import disk_space
+from labs.support import disk_space, shell_words
 from labs.support.file_locks import NO_LOCKS_ERRNOS
 from labs.support.installer import Installer, InstallFailed, say, site_packages
 from labs.support.paths import HANDOUT_CHECKSUMS
@@ -68,7 +67,7 @@ def main(root: Path, stamp: str) -> int:
     except InstallFailed as error:
         status = _fail(f"setting up {folder} failed: {error}")
         if changed := _changed_build_files(root):
-            script = shlex.quote(os.path.join(os.path.relpath(root), "lab"))
+            script = shell_words.quote(os.path.join(os.path.relpath(root), "lab"))
             say(f"your copy of {', '.join(changed)} differs from the course's. To restore it, run: {script} update")
         return status
     except ValueError as error:  # invalid settings, or a path that `venv` refuses

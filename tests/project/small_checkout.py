@@ -10,7 +10,12 @@ from tests.commands import LIMIT, ROOT
 
 SETUP_FILES = (
     *("lab", "labs/make_venv.py"),
-    *("labs/support/disk_space.py", "labs/support/file_locks.py", "labs/support/paths.py"),
+    *(
+        "labs/support/disk_space.py",
+        "labs/support/file_locks.py",
+        "labs/support/paths.py",
+        "labs/support/shell_words.py",
+    ),
     *("labs/support/exit_status.py", "labs/support/index_settings.py", "labs/support/installer.py"),
 )
 BACKEND = """
