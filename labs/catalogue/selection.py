@@ -35,7 +35,7 @@ from labs.scoring.results import Attempt
 from labs.support import shell_words
 from labs.support.exit_status import BadUsage
 from labs.support.files import glob_files
-from labs.support.paths import command, display_path
+from labs.support.paths import command, display_path, true_spelling
 from labs.support.text import pluralize
 
 
@@ -234,7 +234,7 @@ def _without_suite(course: Course, name: str) -> GradedItem | None:
 def _files(course: Course, target: str, strict: bool) -> list[Path]:
     """Return the files of tests that the part of a target before `::` means. Raises `BadUsage`."""
     scope, _, word = target.partition("::")
-    path = Path(scope)
+    path = true_spelling(Path(scope))
     if scope.endswith(".py") and path.is_file():  # a student could hand in a file called lab1
         check_path_in_course(course, path)
         return [path]

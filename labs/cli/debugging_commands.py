@@ -222,7 +222,7 @@ def up(**options: Any) -> int:
 
 
 @lab.command(has_course=False)
-@click.argument("files", type=click.Path(path_type=Path), metavar="FILE... or RUN", nargs=-1, required=True)
+@click.argument("files", type=FOLDER, metavar="FILE... or RUN", nargs=-1, required=True)
 @click.option("--json", "json", is_flag=True, help="Print the result as JSON.")
 @click.option("--html", type=NEW_FILE, metavar="FILE", help="Save a diagram of the history as an HTML page.")
 @click.option("--steps", type=click.IntRange(min=1), help=STEPS_HELP)

@@ -1,14 +1,13 @@
 """The commands with which staff grade a class."""
 
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any
 
 import click
 
 from labs.cli.root_command import lab
 from labs.cli.shared_options import EXISTING_FILE, EXISTING_FOLDER
-from labs.runner.options import FOLDER, NEW_FILE, with_options
+from labs.runner.options import FOLDER, NEW_FILE, TypedPath, with_options
 
 
 def grading_options(command: Callable[..., int]) -> Callable[..., int]:
@@ -74,7 +73,7 @@ def _bundled(options: dict[str, Any]) -> dict[str, Any]:
         "In an autograder": "--gradescope --github",
     }
 )
-@click.argument("sources", nargs=-1, type=click.Path(readable=False, path_type=Path), metavar="[SUBMISSION]...")
+@click.argument("sources", nargs=-1, type=TypedPath(readable=False), metavar="[SUBMISSION]...")
 @click.option("--out", type=FOLDER, required=True, metavar="DIR", help="Folder for all results.")
 @click.option(
     "--lab",

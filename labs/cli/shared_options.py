@@ -1,13 +1,11 @@
 """The options and types of arguments that several groups of commands use."""
 
-from pathlib import Path
-
 import click
 
-from labs.runner.options import TIMEOUT_FACTOR
+from labs.runner.options import TIMEOUT_FACTOR, TypedPath
 
-EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
-EXISTING_FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
+EXISTING_FILE = TypedPath(exists=True, dir_okay=False)
+EXISTING_FOLDER = TypedPath(exists=True, file_okay=False)
 hidden_patience = click.option("--patience", type=TIMEOUT_FACTOR, default=1.0, metavar="F", hidden=True)
 """The option --patience, for commands whose help does not list it. It multiplies all time limits."""
 language_option = click.option(

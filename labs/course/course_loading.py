@@ -60,7 +60,7 @@ def _settings(file: Path) -> CourseSettings:
 def _find(path: Path) -> Path:
     for file in (path, path / COURSE_FILE, path / MANIFEST_FILE):
         if file.is_file():
-            return file.resolve()
+            return paths.true_spelling(file).resolve()
     raise BadUsage(
         f"there is no course at {path}. Name a {COURSE_FILE}, or the folder of a lab with a {MANIFEST_FILE}."
     )

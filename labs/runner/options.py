@@ -6,6 +6,7 @@ command line: for the replay of a failure, for `--watch`, and for grading. So to
 # ruff: noqa: RUF009  # `_option` makes a dataclass field
 
 import math
+import os
 import re
 import sys
 from collections.abc import Callable
@@ -91,8 +92,15 @@ class _BaseLabs(click.types.StringParamType):
         return ",".join(click.Choice(names).convert(name, param, ctx) for name in lab_names(value))
 
 
-FOLDER: Final = click.Path(path_type=Path)
-NEW_FILE: Final = click.Path(dir_okay=False, writable=True, path_type=Path)
+class TypedPath(click.Path):
+    """A path that the user has typed. It becomes a `Path` in the system's spelling."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        return paths.true_spelling(Path(os.fsdecode(super().convert(value, param, ctx))))
+
+
+FOLDER: Final = TypedPath()
+NEW_FILE: Final = TypedPath(dir_okay=False, writable=True)
 TIMEOUT_FACTOR: Final = _PositiveFloat(min=0, min_open=True)
 DURATION: Final = _Duration()
 POSITIVE_INT: Final = click.IntRange(min=1)

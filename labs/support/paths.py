@@ -1,5 +1,6 @@
 """The folders of the project, in a checkout and in an installation by pip."""
 
+import fcntl
 import os
 import sys
 from pathlib import Path
@@ -11,6 +12,8 @@ HARNESS_FOLDER: Final = Path(__file__).parents[1]
 """The package `labs`, which is the harness."""
 COURSE_VARIABLE: Final = "LAB_COURSE"
 HANDOUT_CHECKSUMS: Final = "labs/handout.sha256"
+_MAXPATHLEN: Final = 1024
+"""The size of the buffer for `F_GETPATH` on macOS."""
 
 
 def root() -> Path:
@@ -90,6 +93,30 @@ def command() -> str:
         edition = editions().get(Path(course))
         words += ["--edition", edition] if edition else ["--course", display_path(Path(course))]
     return shell_words.join(words)
+
+
+def true_spelling(path: Path) -> Path:
+    """Return a path unchanged, unless the system spells one of its folders differently. Then return the system's path.
+
+    On macOS, desktop is the same folder as Desktop, and `Path.resolve` keeps either spelling. We compare paths, so
+    those that the user has typed go through this function.
+    """
+    try:
+        folder = next(each for each in (path, *path.parents) if os.path.isdir(each))
+        true = _path_from_system(folder)
+        return path if true == folder.resolve() else true / path.relative_to(folder)
+    except (OSError, StopIteration):
+        return path
+
+
+def _path_from_system(folder: Path) -> Path:
+    descriptor = os.open(folder, os.O_RDONLY)
+    try:
+        if get_path := getattr(fcntl, "F_GETPATH", None):
+            return Path(os.fsdecode(fcntl.fcntl(descriptor, get_path, bytes(_MAXPATHLEN)).rstrip(b"\0")))
+        return Path(os.readlink(f"/proc/self/fd/{descriptor}"))
+    finally:
+        os.close(descriptor)
 
 
 def display_path(path: Path) -> str:

@@ -31,7 +31,7 @@ def update(source: str = "", repository: Path | None = None) -> int:
         raise BadUsage(
             "this repository was not made by lab handout. If you installed a package, install its newer version"
         )
-    if source and Path(source).resolve() == repository.resolve():
+    if source and os.path.isdir(source) and repository.samefile(source):
         raise BadUsage(f"{source} is this repository. Name the newer handout that your course has published")
     git.check(repository)
     with TemporaryDirectory() as scratch:

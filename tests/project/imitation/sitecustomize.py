@@ -134,6 +134,15 @@ def imitate_files():
                 raise error(errno.ENOENT, path)
         return real(*arguments, **options)
 
+    fcntl.F_GETPATH = 50
+
+    @replaces(fcntl, "fcntl")
+    def with_get_path(real, descriptor, command, argument=0, readlink=os.readlink):
+        """This is the way to the path of an open file. Source: fcntl(2) of macOS."""
+        if command == fcntl.F_GETPATH:
+            return readlink(b"/proc/self/fd/%d" % descriptor).ljust(len(argument), b"\0")
+        return real(descriptor, command, argument)
+
     for name in ("listdir", "lstat", "open", "readlink", "scandir", "stat"):
         replaces(os, name)(without_proc)
     replaces(io, "open")(without_proc)
