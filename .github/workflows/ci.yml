@@ -11,7 +11,7 @@ concurrency:
   group: ci-${{ github.ref }}
   cancel-in-progress: true
 jobs:
-  # macOS gets only this job, because many tests of the harness need Linux.
+  # macOS gets only this job and the next one, because many tests of the harness need Linux.
   python:
     strategy:
       fail-fast: false
@@ -33,13 +33,27 @@ jobs:
         if: matrix.dependencies == 'newest'
         run: ./lab test viewservice --world sim --seed 1
 
+  first-day-on-macos:
+    runs-on: macos-15
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
+        with:
+          python-version: "3.13"
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false
+      - run: /bin/bash .ci/first-day
+
   # The tests of the sandbox need root and namespaces, and the runner's user has neither. Also, .ci/run installs
   # packages by their names in Debian.
   full:
     strategy:
       fail-fast: false
       matrix:
-        part: [scripts, pythons, harness, grading, docs, graded, solutions, go]
+        part: [scripts, pythons, macos, harness, grading, docs, graded, solutions, go]
     runs-on: ubuntu-24.04
     container:
       image: buildpack-deps:bookworm

@@ -1,12 +1,18 @@
-"""The parts of the imitated Mac that are outside of Python. `sitecustomize.py` has the others, and an example."""
+"""The parts of the imitated Mac that are outside of Python. `sitecustomize.py` has the others, and an example.
+
+mac.py run COMMAND...   run a command on a new Mac
+mac.py install VENV     see `Mac.install`
+"""
 
 import mmap
 import os
 import shutil
 import subprocess
+import sys
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
-HERE = Path(__file__).parent
+HERE = Path(__file__).absolute().parent
 
 GNU_OPTIONS = {
     "env": "--?*",
@@ -27,6 +33,9 @@ class Mac:
 
     Start its processes with the variables in `environment`. Start a script for /bin/sh with `sh` from their PATH. This
     is bash, as on macOS (source: sh(1) of macOS).
+
+    A link to its own name in another case does not look like a link here, but like a second spelling of the file.
+    Source: APFS ignores case by default, see diskutil(8).
     """
 
     def __init__(self, folder: Path) -> None:
@@ -59,13 +68,6 @@ class Mac:
             memoryview(shared).cast("q")[0] += round(seconds * 1e9)
 
     @staticmethod
-    def respell(folder: Path) -> Path:
-        """Return a second name of a folder, in another case. Source: APFS ignores case by default, see diskutil(8)."""
-        other = folder.with_name(folder.name.swapcase())
-        other.symlink_to(folder.name)
-        return other
-
-    @staticmethod
     def install(venv: Path) -> None:
         """Imitate the Mac in each Python of a virtual environment, whatever its variables are, and also with -I."""
         (packages,) = venv.glob("lib/python*/site-packages")
@@ -85,3 +87,14 @@ def _write_tools(folder: Path) -> None:
     for name, script in scripts.items():
         (folder / name).write_text(f"#!/bin/sh\n{script}\n")
         (folder / name).chmod(0o755)
+
+
+if __name__ == "__main__":
+    match sys.argv[1:]:
+        case ["run", *command] if command:
+            with TemporaryDirectory() as scratch:
+                sys.exit(subprocess.call(command, env=os.environ | Mac(Path(scratch, "mac")).environment))
+        case ["install", venv]:
+            Mac.install(Path(venv))
+        case _:
+            sys.exit(__doc__)

@@ -8,14 +8,16 @@ Without IMITATE, imitate only conda's Python. This file needs no other, and psut
     process = subprocess.Popen(words, env=os.environ | mac.environment)
     mac.sleep(600)
 
+To run one command on such a Mac: `python3 tests/project/imitation/mac.py run sh ./lab doctor`.
+
 This removes features from Linux, and adds known errors of macOS. It cannot replace a run on a real Mac. Not imitated:
 
 * The scheduler, slow and fast cores, timers that fire late to save energy, and compressed memory.
 * The network stack, kqueue, and the slowness of F_FULLFSYNC and of a new program's first start.
 * The crash of a forked process that uses Apple's frameworks.
-* File names in another case, except for the folders of `Mac.respell`.
+* File names in another case. A test must add a link for each other spelling: `ln -s Desktop desktop`.
 * The age of bash 3.2, and the BSD tools, except for the options in `mac.GNU_OPTIONS`.
-* Go. Its programs are built for Linux, and their clocks do not notice `Mac.sleep`.
+* Go's runtime for macOS, and Apple's processors. The wall clock of a Go program does not notice `Mac.sleep`.
 * Python with the option -S. With -I or with another PYTHONPATH, Python is reached only after `Mac.install`.
 
 Each difference names its source. "xnu" is https://github.com/apple-oss-distributions/xnu, the kernel of macOS.
@@ -295,18 +297,24 @@ def imitate_psutil(psutil):
         raise psutil.AccessDenied(process.pid)
 
 
-class PsutilFinder:
-    """Changes psutil when it is imported. Importing it here would make each server start more slowly."""
+def imitate_go(go_build):
+    """Go's programs are loaded at a random address. Source: `DefaultPIE` in Go's src/internal/platform/supported.go."""
+    go_build.BUILD_ENVIRONMENT["GOFLAGS"] += " -buildmode=pie"
+
+
+class ChangingFinder:
+    """Changes some modules when they are imported. Importing them here would make each server start more slowly."""
 
     @staticmethod
     def find_spec(name, path=None, target=None):
-        spec = importlib.machinery.PathFinder.find_spec(name) if name == "psutil" else None
+        change = {"psutil": imitate_psutil, "labs.go.go_build": imitate_go}.get(name)
+        spec = change and importlib.machinery.PathFinder.find_spec(name, path)
         if spec:
 
             @replaces(spec.loader, "exec_module")
             def exec_module(real, module):
                 real(module)
-                imitate_psutil(module)
+                change(module)
 
         return spec
 
@@ -319,7 +327,7 @@ def imitate_macos():
     imitate_limits()
     imitate_processes()
     imitate_sockets()
-    sys.meta_path.insert(0, PsutilFinder)
+    sys.meta_path.insert(0, ChangingFinder)
 
 
 vars(os).pop("pidfd_open", None)  # neither conda nor macOS has it
