@@ -7,6 +7,7 @@ import os
 import resource
 import shutil
 import signal
+import subprocess
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -21,8 +22,9 @@ from labs.cluster.verdicts import HARNESS_FAILED_PREFIX
 from labs.course import inherited_course
 from labs.processes import leftovers
 from labs.sandbox import layers
+from labs.support import awake_clock
 from labs.support.exit_status import EXIT_BAD_USAGE, EXIT_INCONCLUSIVE, EXIT_PASSED
-from tests.commands import ROOT, lab
+from tests.commands import LIMIT, ROOT, lab
 
 IMITATION = os.pathsep.join(map(str, (Path(__file__).with_name("imitation"), ROOT)))
 MEMORY_TEST = "test_dead_servers_are_forgotten"
@@ -117,6 +119,26 @@ def test_only_macos_may_refuse_a_signal_to_a_group(monkeypatch):
     monkeypatch.setattr(platforms, "LINUX", True)
     with pytest.raises(PermissionError):
         platforms.signal_group(os.getpid(), signal.SIGCONT)
+
+
+@pytest.mark.needs("ps")
+@pytest.mark.parametrize("is_linux", [platforms.LINUX, False])
+def test_a_process_is_not_asleep_while_it_runs_or_is_paused(monkeypatch, is_linux):
+    monkeypatch.setattr(platforms, "LINUX", is_linux)
+    if not is_linux:
+        monkeypatch.setattr(psutil.Process, "status", lambda _: psutil.STATUS_RUNNING)
+    script = "read line; echo; while :; do :; done"
+    with subprocess.Popen(["sh", "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        try:
+            assert any(platforms.is_asleep(process.pid) for _ in awake_clock.timeouts(LIMIT))
+            process.stdin.close()
+            process.stdout.readline()
+            assert not platforms.is_asleep(process.pid)
+            process.send_signal(signal.SIGSTOP)
+            os.waitpid(process.pid, os.WUNTRACED)
+            assert not platforms.is_asleep(process.pid)
+        finally:
+            process.kill()
 
 
 def test_sync_flushes_the_drive_if_the_file_system_can(monkeypatch):

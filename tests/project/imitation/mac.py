@@ -23,7 +23,7 @@ GNU_OPTIONS = {
     "sed": "--?*|-i",
     "stat": "--?*|-c*",
 }
-"""The arguments that the tools of macOS refuse, as patterns for the shell. Source: their manual pages in macOS 12.2."""
+"""The arguments that the tools of macOS refuse, some only in older versions. Source: their manual pages."""
 MISSING_TOOLS = ("flock", "nproc", "setsid", "sha256sum", "taskset", "timeout", "xdg-open")
 """These come with GNU's coreutils, util-linux and xdg-utils."""
 
