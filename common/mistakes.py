@@ -35,6 +35,8 @@ BEAT_EVERY: Final = 0.5
 """A server's event loop postpones these checks this often, in seconds. So they do not wake a healthy server."""
 LOOKS: Final = 4
 """A server is blocked if it waits at the same instruction in this many checks in a row."""
+MOST_PER_WAKE_UP: Final = 0.001
+"""Code that only waits uses at most this many seconds of processor time each time that it wakes up."""
 MOST_COMPUTING: Final = 1.0
 """A server may use at most this many seconds of processor time while its event loop makes no progress.
 """
@@ -200,6 +202,25 @@ class _LoopFinder:
         self._levels = {}
 
 
+class _WaitDetector:
+    """Distinguishes code that waits from a computation that gets little of the processor, or is paused at times.
+
+    Whenever a computation runs, it runs for a time slice. Code that waits goes back to sleep at once.
+    """
+
+    def __init__(self) -> None:
+        self._used, self._sleeps = 0.0, 0
+
+    def has_waited(self, frame: FrameType) -> bool:
+        """Whether the code in this frame has only waited since the last call."""
+        used, sleeps = self._used, self._sleeps
+        self._used, self._sleeps = process_time(), resource.getrusage(THIS_THREAD).ru_nvcsw
+        # macOS does not count the sleeps in a lock. The signal has woken the code once in any case. Events and queues
+        # wait in a `Condition`, and a short timeout may wake them much more often.
+        wake_ups = max(1, self._sleeps - sleeps)
+        return self._used - used < wake_ups * MOST_PER_WAKE_UP or frame.f_code is threading.Condition.wait.__code__
+
+
 @contextmanager
 def watched(progress: Callable[[], int], blocked: Callable[[FrameType], None]) -> Iterator[None]:
     """Call `blocked` if the event loop makes no progress. Its frame is at the blocking line, or at the start of a loop.
@@ -207,21 +228,20 @@ def watched(progress: Callable[[], int], blocked: Callable[[FrameType], None]) -
     `progress` returns a new number whenever the event loop has made progress. If a single call takes so long that this
     function cannot run, the signal SIGVTALRM makes the process write a traceback and end.
     """
-    step, looks, since, sleeps = -1, 0, process_time(), 0
+    step, looks, since = -1, 0, process_time()
+    detector = _WaitDetector()
     place: tuple[CodeType, int] | None = None
     finder: _LoopFinder | None = None
 
     def look(_signal: int, frame: FrameType | None) -> None:
-        nonlocal step, looks, since, sleeps, place, finder
+        nonlocal step, looks, since, place, finder
         signal.setitimer(signal.ITIMER_VIRTUAL, MOST_IN_ONE_CALL)
         if progress() != step or frame is None:
             if finder:
                 finder.stop()
             step, looks, since, place, finder = progress(), 0, process_time(), None, None
             return
-        # A process that is only waiting for the processor does not sleep. It is not blocked.
-        before, sleeps = sleeps, resource.getrusage(THIS_THREAD).ru_nvcsw
-        looks = looks + 1 if place == (frame.f_code, frame.f_lasti) and sleeps > before else 0
+        looks = looks + 1 if detector.has_waited(frame) and place == (frame.f_code, frame.f_lasti) else 0
         place = frame.f_code, frame.f_lasti
         if looks >= LOOKS:
             blocked(frame)

@@ -10,6 +10,7 @@ import fcntl
 import os
 import resource
 import socket
+import subprocess
 import sys
 from typing import Final
 
@@ -53,6 +54,27 @@ def signal_group(leader: int, number: int) -> None:
         except PermissionError:  # macOS answers like this if only zombies are left in the group
             if LINUX:
                 raise
+
+
+def is_asleep(pid: int) -> bool:
+    """Whether a process waits in a system call. It does not if it waits for the processor, is paused, or has ended.
+
+    On macOS, psutil calls a process "running" even while it sleeps. Only `ps` has the right to look more closely.
+    If `ps` fails, the answer is True, so also check that the process uses no CPU time.
+    """
+    import psutil
+
+    try:
+        status = psutil.Process(pid).status()
+    except psutil.Error:
+        return False
+    if LINUX or status != psutil.STATUS_RUNNING:
+        return bool(status == psutil.STATUS_SLEEPING)
+    try:
+        state = subprocess.check_output(["/bin/ps", "-o", "state=", "-p", str(pid)], stderr=subprocess.DEVNULL)
+    except (OSError, subprocess.CalledProcessError):
+        return True
+    return state.strip().startswith((b"S", b"I"))  # after 20 s of sleep, a process is "idle"
 
 
 def usable_cores() -> int:

@@ -16,6 +16,7 @@ from typing import Final
 
 import psutil
 
+from common import platforms
 from labs.simulation import determinism_guard
 from labs.support import awake_clock
 
@@ -27,6 +28,8 @@ WATCHDOG_INTERVAL: Final = 0.25
 """Real seconds between two polls of the watchdog, which checks whether the process hangs."""
 MAX_POLLS_ASLEEP: Final = 8
 """If the watchdog finds a process asleep this many times in a row, the process is blocked in a system call."""
+MAX_CPU_SECONDS_ASLEEP: Final = 0.005
+"""A process that is asleep may wake up briefly. It uses less CPU time than this between two polls."""
 STACK_DUMP_TIMEOUT: Final = 10.0
 """Real seconds to wait for each piece of output while a hanging server prints its stacks."""
 READ_SIZE: Final = 1 << 16
@@ -186,10 +189,9 @@ class GoChild:
         """Raise `ChildHung` if the process has slept or computed for too long."""
         self._next_poll = perf_counter() + WATCHDOG_INTERVAL
         with suppress(psutil.Error):  # if the process has ended, `_read` will notice the end of its output
-            process = psutil.Process(self._process.pid)
-            times = process.cpu_times()
+            times = psutil.Process(self._process.pid).cpu_times()
             used = times.user + times.system
-            if used == self._used_at_last_poll and process.status() == psutil.STATUS_SLEEPING:
+            if used - self._used_at_last_poll < MAX_CPU_SECONDS_ASLEEP and platforms.is_asleep(self._process.pid):
                 self._polls_asleep += 1
             else:
                 self._polls_asleep = 0

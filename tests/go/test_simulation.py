@@ -258,6 +258,14 @@ def test_wrong_code_is_explained_with_its_line(run, program, trick, status, said
     assert not Path(program.folder, "notes.txt").exists()
 
 
+@pytest.mark.needs("ps")
+def test_a_blocked_server_is_found_on_macos(run, monkeypatch):
+    monkeypatch.setattr(platforms, "LINUX", False)
+    monkeypatch.setattr(psutil.Process, "status", lambda _: psutil.STATUS_RUNNING)
+    monkeypatch.setattr(go_child, "WATCHDOG_INTERVAL", 0.05)
+    assert "is blocked in a system call\n  at " + line_of("block") in run(doing("block")).message
+
+
 def test_a_goroutine_that_waits_for_a_mutex_shows_the_line_that_took_it(run):
     hangs = re.findall(r'^\t"(.+)": func', (RESTLESS / "src/viewservice/locks.go").read_text(), re.MULTILINE)
     assert len(hangs) > 10
