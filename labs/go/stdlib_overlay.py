@@ -9,6 +9,8 @@ import re
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from common import platforms
+
 ADDED_FILES: Final = ("runtime/lab.go", "runtime/lab_locks.go", "sync/lab.go")
 """The files that the library gets from the folder `simulation`."""
 _MAX_GO_MINOR: Final = 1000
@@ -74,11 +76,24 @@ PATCHES: Final = (
     StdlibPatch("os/proc.go", r"^func Exit\((\w+) int\) \{", r'\g<0> runtime.LabBefore("exit", "", \1);'),
 )
 
+RELOCATION_PATCH: Final = StdlibPatch(
+    "runtime/hash64.go",
+    r"^func r8\((\w+) unsafe\.Pointer\) uintptr \{",
+    r"\g<0> if offset := uintptr(readUnaligned64(\1)) - firstmoduledata.text;"
+    r" offset < firstmoduledata.end-firstmoduledata.text { return offset };",
+)
+"""Makes the hash of an address inside the program depend only on its distance from the program's start.
+
+macOS loads a program at a random address. Go's library has maps whose keys are the addresses of types. Without this
+change, they would need a bucket more or less in each run, and the garbage collector would start at another moment.
+On Linux, the address is fixed, and the change would only keep saved runs from repeating.
+"""
+
 
 def patched_files(library: Path, version: int) -> dict[Path, bytes]:
     """Return the new content of files in `library`, the folder `src` of Go 1.`version`. Raises `PatchFailed`."""
     files = {Path(name): (Path(__file__).parent / "simulation" / name).read_bytes() for name in ADDED_FILES}
-    for edit in PATCHES:
+    for edit in PATCHES if platforms.LINUX else (*PATCHES, RELOCATION_PATCH):
         if version not in edit.versions:
             continue
         file = Path(edit.file)

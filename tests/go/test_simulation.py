@@ -13,7 +13,7 @@ import pytest
 from common import platforms
 from common.protocol import GetView, Ping
 from labs import doctor
-from labs.building import BuildFailed, NotBuilt, run_build
+from labs.building import BuildFailed, NotBuilt, go_simulation_build, run_build
 from labs.building.go_simulation_build import build_for_simulation, toolchain
 from labs.cluster.choices import LOCK_PREFIX
 from labs.course import read_course
@@ -127,6 +127,14 @@ def test_a_seed_repeats_with_contention_and_garbage_whether_or_not_it_is_recorde
     others = [run(restless), run(restless, folder=tmp_path), run(restless, schedule=first.sim.choices)]
     assert {each.sim.digest for each in others} == {first.sim.digest}
     assert run(restless, 2).sim.digest != first.sim.digest
+
+
+def test_a_seed_repeats_if_the_program_is_loaded_at_a_random_address_as_on_macos(run, build, monkeypatch):
+    monkeypatch.setattr(platforms, "LINUX", False)
+    monkeypatch.setattr(go_simulation_build, "_BUILD_COMMAND", (*go_simulation_build._BUILD_COMMAND, "-buildmode=pie"))
+    program = build()
+    outcomes = [run(restless, go=program) for _ in range(4)]
+    assert {(each.status, each.sim.digest) for each in outcomes} == {("passed", outcomes[0].sim.digest)}
 
 
 def test_a_look_at_the_goroutines_and_the_variables_changes_nothing(run):
