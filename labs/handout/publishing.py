@@ -87,7 +87,7 @@ def _keep_committed_code(fresh: Path, folder: Path, new: Release) -> list[str]:
     old = Release.read(folder)
     if not old.digests:
         return []
-    tracked = git.tracked(folder) & old.digests.keys()
+    tracked = git.added_or_committed(folder) & old.digests.keys()
     packages = {package_of(name) for name in tracked if new.is_student_code(name) and old.is_student_code(name)}
     offered = {package_of(name) for name in new.digests}
     kept = set()

@@ -94,6 +94,11 @@ def tracked(folder: Path) -> set[str]:
     return names(folder, "ls-files")
 
 
+def added_or_committed(folder: Path) -> set[str]:
+    """Return the files in the index or in the last commit. Git takes a lost index for an empty one."""
+    return names(folder, "ls-files", "--with-tree=HEAD") if _last_commit(folder) else tracked(folder)
+
+
 def unmerged(folder: Path) -> set[str]:
     """Return the files whose conflicts are not marked as resolved."""
     return {entry.partition("\t")[2] for entry in names(folder, "ls-files", "--unmerged")}

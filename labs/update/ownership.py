@@ -23,7 +23,7 @@ class Ownership:
         changed = {name for name in self._code if self.is_changed(name)}
         self.begun = {package_of(name) for name in changed | (skeleton - self._code)}
         """The packages in which the student has changed, added or deleted code."""
-        self._protected = self.begun | {package_of(name) for name in self._code & git.tracked(repository)}
+        self._protected = self.begun | {package_of(name) for name in self._code & git.added_or_committed(repository)}
         self._deleted = self.begun - {package_of(name) for name in files}
         self._known = {package_of(name) for name in handed_out.names}
         self._withdrawn = self._protected - {package_of(name) for name in new.digests}

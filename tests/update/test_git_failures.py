@@ -113,6 +113,12 @@ def test_updates_and_releases_stop_with_the_message_of_git(student, newer, monke
     assert files(student) == before
 
 
+def test_committed_code_stays_if_the_index_is_lost(student, newer):
+    (student / ".git/index").unlink()
+    update(str(newer), student)
+    assert ((student / CODE).read_text(), (student / OFFICIAL).read_text()) == ("old\n", "new\n")
+
+
 def test_the_first_release_stops_before_it_renames_the_readme(tmp_path, newer, monkeypatch):
     (tmp_path / "course").mkdir()
     (tmp_path / "course/README.md").write_text("Our course")
