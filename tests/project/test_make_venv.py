@@ -104,6 +104,7 @@ def test_a_python_without_pip_gets_it_from_the_index_if_it_is_there(with_uv, mak
     with_uv.publish("pip", {"pip/__init__.py": ""})
     assert make(2) == 0
     assert (with_uv.packages / "pip").is_dir()
+    assert (with_uv.root / ".venv/bin/pip").is_file()
 
 
 @pytest.mark.parametrize(("first_quick", "is_replaced"), [(1, False), (1000, True)])
@@ -264,9 +265,23 @@ def test_a_failure_at_the_last_step_leaves_the_venv_as_it_was(with_uv, make, mon
     before = contents(with_uv.root / ".venv")
     with_uv.publish("third", {"third.py": ""})
     write(with_uv.root / "requirements.txt", "third==1\n")
-    monkeypatch.setattr(installer.Installer, "install_checkout", fail_with(error))
+    monkeypatch.setattr(make_venv, "_relocate", fail_with(error))
     assert make(2) == (130 if error is KeyboardInterrupt else 2)
     assert contents(with_uv.root / ".venv") == before
+
+
+def test_a_tool_that_replaces_a_package_does_not_touch_the_old_files(checkout, tool, monkeypatch):
+    """The new environment begins with hard links to them."""
+    checkout.set_up()
+    before = contents(checkout.root / ".venv")
+    checkout.publish("second", {"second.py": "answer = 3"})
+    use_only(checkout.variables, monkeypatch)
+    write(checkout.root / "requirements.txt", f"second @ {(checkout.wheels / 'second-1-py3-none-any.whl').as_uri()}")
+    monkeypatch.setenv("PIP_FORCE_REINSTALL", "1")
+    with monkeypatch.context() as patch:
+        patch.setattr(make_venv, "_relocate", fail_with(KeyboardInterrupt))
+        assert make_venv.main(checkout.root, f"{checkout.root} 2 100") == 130
+    assert contents(checkout.root / ".venv") == before
 
 
 def test_the_venv_works_during_an_update_and_after_it_is_killed(with_uv):
