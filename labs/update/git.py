@@ -95,8 +95,9 @@ def tracked(folder: Path) -> set[str]:
 
 
 def added_or_committed(folder: Path) -> set[str]:
-    """Return the files in the index or in the last commit. Git takes a lost index for an empty one."""
-    return names(folder, "ls-files", "--with-tree=HEAD") if _last_commit(folder) else tracked(folder)
+    """Like `tracked`, but if the index is empty, ask the last commit. Git takes a lost index for an empty one."""
+    files = tracked(folder)
+    return files if files or not _last_commit(folder) else names(folder, "ls-files", "--with-tree=HEAD")
 
 
 def unmerged(folder: Path) -> set[str]:
