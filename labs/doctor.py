@@ -283,7 +283,8 @@ def _pressure() -> MachineCheck:
     time.sleep(PRESSURE_SECONDS)
     after = load_monitor.read_counters()
     if not Path("/proc/stat").exists():
-        return MachineCheck("Load", "unknown", False, "only delays of the harness itself show that the machine is busy")
+        consequence = "only the harness's own delays and the load average show that the machine is busy"
+        return MachineCheck("Load", "unknown", False, consequence)
     seconds = after.clock - before.clock
     stolen_share = (after.steal_seconds - before.steal_seconds) / seconds / (os.cpu_count() or 1)
     waiting_share = min(1.0, (after.cpu_wait_seconds - before.cpu_wait_seconds) / seconds)

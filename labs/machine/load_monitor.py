@@ -16,6 +16,10 @@ Linux prefers a thread that mostly sleeps to one that computes. So a server that
 the harness's delays stay short. For this case, the harness also asks how long each server has waited for a core.
 It asks the same about its own event loop, which sends the test's Pings and forwards the messages of taps.
 
+macOS differs in two ways. It does not show how long a thread has waited for a core, so its load average stands in for
+these waits. And it ends a sleep late on purpose, to save energy. So there, a short delay counts only if the cores were
+busy meanwhile.
+
 Linux also reports "steal": CPU time that the hypervisor gave to other virtual machines. If too much time is
 stolen, the machine counts as busy, too. The same holds if tasks wait for the disk most of the time: then servers can be
 slow because they write to their logs. The "pressure" is the share of time in which tasks waited for a core. It is only
@@ -36,6 +40,8 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
+import psutil
+
 from common import platforms
 from labs.machine import tcp_table
 from labs.machine.available_resources import cores
@@ -55,9 +61,16 @@ MAX_LAG: Final = 0.15
 MAX_MEAN_LAG: Final = 0.01
 """The highest acceptable average of the delays before a failure, in seconds.
 
-One of our slow but correct solutions begins to fail at about twice this average. The limit holds only on Linux, because
-macOS may wake a thread this late on purpose, to save energy.
+One of our slow but correct solutions begins to fail at about twice this average.
 """
+MAX_TIMER_LEEWAY: Final = 0.2
+"""macOS may end a sleep this many seconds late on purpose.
+
+Usually it adds up to 5 ms, but to a program in the background up to 100 ms. Both can double while the user is away.
+See `timer_call_slop` in its kernel, xnu.
+"""
+MIN_IDLE_FRACTION: Final = 0.1
+"""On macOS, the cores count as busy during a sample if they were idle for less than this share of the time."""
 MEAN_LAG_SAMPLES: Final = 200
 """The delays are averaged over this many measurements, about ten seconds. In a shorter test, the missing ones are 0."""
 LOW_MEAN_LAG: Final = 0.002
@@ -74,6 +87,12 @@ MAX_LOOP_WAIT_FRACTION: Final = 0.85
 """The highest acceptable share of time in which the event loop waits for a core. Waiting for a lock does not count."""
 LOOP_WAIT_SAMPLES: Final = 8
 """That share is measured over this many samples, about 0.4 s. If a Ping is this late, its sender seems dead."""
+MAX_LOAD_PER_CORE: Final = 6
+"""On macOS, the highest acceptable load average for each core. Each task then waits about as much as the loop may.
+
+The average covers a minute, and may come from tests that have ended. So it counts only if other programs have kept the
+cores busy in most of the latest samples, and in more than `LOOP_WAIT_SAMPLES`.
+"""
 MAX_STEAL_FRACTION: Final = 0.2
 """The highest acceptable share of CPU time that other virtual machines take, measured over one second."""
 MAX_IO_STALL_FRACTION: Final = 0.5
@@ -190,6 +209,10 @@ class LoadMonitor:
         self._loop_waited = 0.0
         self._loop_waits = deque[tuple[float, float]](maxlen=MEAN_LAG_SAMPLES)
         """For each of the latest samples: how long the event loop waited for a core, and how long the sample took."""
+        self._idle_seconds = 0.0
+        self._were_cores_taken = deque[bool](maxlen=MEAN_LAG_SAMPLES)
+        """On macOS, for each of the latest samples: whether other programs kept the cores busy."""
+        self._load_average = 0.0
         self._scheduler_times = scheduler_times
         self._starved: list[SchedulerTimes] = []
         self.used = used
@@ -207,6 +230,7 @@ class LoadMonitor:
         """Start measuring."""
         self._kills_before = self._kills = memory_kills()
         self._loop_waited = run_queue_seconds(self._loop_thread)
+        self._idle_share(SAMPLE_INTERVAL)  # begins a measurement
         self._thread.start()
 
     def stop(self) -> None:
@@ -229,6 +253,7 @@ class LoadMonitor:
                 counters.append(now)
                 self._check_tcp_memory()
         self._kills = memory_kills()
+        self._load_average = 0.0 if platforms.LINUX else os.getloadavg()[0]
         self._starved = [
             times for times in self._scheduler_times() if times.waiting > max(MAX_WAIT, MAX_WAIT_RATIO * times.running)
         ]
@@ -242,8 +267,20 @@ class LoadMonitor:
         harness_time = time.process_time() - harness_time_before
         server_time = self.used()
         waited_before, self._loop_waited = self._loop_waited, run_queue_seconds(self._loop_thread)
-        self._add_tick(took, harness_time, server_time - server_time_before, self._loop_waited - waited_before)
+        loop_wait = self._loop_waited - waited_before
+        self._add_tick(took, harness_time, server_time - server_time_before, loop_wait, self._idle_share(took))
         return server_time
+
+    def _idle_share(self, seconds: float) -> float | None:
+        """Return the share of time in which the cores were idle since the last call, which was `seconds` ago.
+
+        On Linux, return None. Idle cores prove nothing there, because a container may not be allowed to use them.
+        """
+        if platforms.LINUX:
+            return None
+        # Ask for each core. If the total is asked for several times in a second, macOS repeats an old answer.
+        before, self._idle_seconds = self._idle_seconds, sum(core.idle for core in psutil.cpu_times(percpu=True))
+        return (self._idle_seconds - before) / (seconds * cores())
 
     def _check_tcp_memory(self) -> None:
         """Record if Linux has too little memory for TCP, and how much of it the test's own connections then hold."""
@@ -252,15 +289,22 @@ class LoadMonitor:
             if self._has_own_network and self._buffered <= MAX_BUFFERED_BYTES:
                 self._buffered = sum(each.waiting for each in tcp_table.read())
 
-    def _add_tick(self, took: float, harness_time: float, server_time: float, loop_wait: float = 0.0) -> None:
+    def _add_tick(
+        self, took: float, harness_time: float, server_time: float, loop_wait: float = 0.0, idle: float | None = None
+    ) -> None:
         """Add the measurement of a sleep that lasted `took` seconds.
 
-        The other arguments are the CPU time that the harness and the test's own servers used meanwhile, and
-        the time for which the event loop waited for a core.
+        The other arguments are the CPU time that the harness and the test's own servers used meanwhile,
+        the time for which the event loop waited for a core, and the result of `_idle_share`.
         """
         lag = took - SAMPLE_INTERVAL
         available_time = cores() * took - harness_time
-        if server_time > MAX_SERVER_CPU_FRACTION * available_time:
+        is_own_load = server_time > MAX_SERVER_CPU_FRACTION * available_time
+        if idle is not None:
+            self._were_cores_taken.append(idle < MIN_IDLE_FRACTION and not is_own_load)
+            if idle >= MIN_IDLE_FRACTION:
+                lag = max(0.0, lag - MAX_TIMER_LEEWAY)
+        if is_own_load:
             self.own_lag = max(self.own_lag, lag)
             lag = loop_wait = 0.0
         elif harness_time > MAX_HARNESS_CPU_SECONDS:
@@ -275,6 +319,11 @@ class LoadMonitor:
         windows = (samples[end - LOOP_WAIT_SAMPLES : end] for end in range(LOOP_WAIT_SAMPLES, len(samples) + 1))
         shares = (sum(wait for wait, _ in window) / sum(took for _, took in window) for window in windows)
         return min(1.0, max(shares, default=0.0))
+
+    def _has_high_load(self) -> bool:
+        """Whether the load average is too high, and other programs have lately kept the cores busy."""
+        is_current = sum(self._were_cores_taken) > max(LOOP_WAIT_SAMPLES, len(self._were_cores_taken) / 2)
+        return is_current and self._load_average > MAX_LOAD_PER_CORE * cores()
 
     def _add_counters(self, before: Counters, now: Counters) -> None:
         """Add the measurement of one window, from the counters at its start and at its end."""
@@ -311,7 +360,7 @@ class LoadMonitor:
             reasons.append(
                 f"the harness had to wait {self.lag:.2f} s until it could run (normal is up to {MAX_LAG:g} s)"
             )
-        elif platforms.LINUX and mean > MAX_MEAN_LAG:
+        elif mean > MAX_MEAN_LAG:
             reasons.append(
                 f"on average, the harness had to wait {mean * 1000:.1f} ms until it could run "
                 f"(normal is up to {MAX_MEAN_LAG * 1000:g} ms)"
@@ -321,6 +370,11 @@ class LoadMonitor:
             reasons.append(f"a server had to wait {waiting:.0f} s for a core, and could run for only {running:.1f} s")
         elif (share := self._loop_wait_fraction()) > MAX_LOOP_WAIT_FRACTION:
             reasons.append(f"for a moment, the harness had to wait for a core {share:.0%} of the time")
+        elif self._has_high_load():
+            reasons.append(
+                f"all cores were busy, and the load average was {self._load_average:.1f} "
+                f"(normal is up to {MAX_LOAD_PER_CORE * cores():g})"
+            )
         if self.steal > MAX_STEAL_FRACTION:
             reasons.append(f"for a second, {self.steal:.0%} of the CPU time went to other virtual machines")
         if self.stall > MAX_IO_STALL_FRACTION and self.traffic().read <= MAX_DISK_READ_BYTES and not self._ignores_disk:

@@ -6,6 +6,9 @@ the rest.
 
 Linux counts the waiting tasks only for the whole machine. So if the harness may use just a few of many processors, no
 test waits, and only `load_monitor` protects the solution.
+
+macOS shows only the average number of these tasks in the last minute. So there, tests begin to wait later. On both
+systems, they stop waiting as soon as processors are idle.
 """
 
 import os
@@ -16,6 +19,8 @@ from statistics import fmean
 from typing import Final
 
 import psutil
+
+from common import platforms
 
 LOADAVG_PATH: Final = Path("/proc/loadavg")
 TASKS_FIELD: Final = 3
@@ -60,22 +65,30 @@ class LoadThrottle:
 
 
 def is_overloaded() -> bool:
-    """Whether many tasks wait for a processor. On other systems than Linux, return False."""
+    """Whether many tasks wait for a processor."""
     processors = os.cpu_count() or 1
     try:
         if _other_runnable_tasks() < processors:
             return False
-        psutil.cpu_percent()  # begins a measurement
+        _busy_percent()  # begins a measurement
         runnable = []
         for _ in range(SAMPLE_COUNT):
             time.sleep(SAMPLE_INTERVAL)
             runnable.append(_other_runnable_tasks())
-        return fmean(runnable) > MAX_RUNNABLE_PER_CORE * processors and psutil.cpu_percent() >= BUSY_CPU_PERCENT
+        return fmean(runnable) > MAX_RUNNABLE_PER_CORE * processors and _busy_percent() >= BUSY_CPU_PERCENT
     except (OSError, IndexError, ValueError):
         return False
 
 
-def _other_runnable_tasks() -> int:
+def _busy_percent() -> float:
+    """Return how busy the processors were since the last call."""
+    # Ask for each processor. If the total is asked for several times in a second, macOS repeats an old answer.
+    return fmean(psutil.cpu_percent(percpu=True))
+
+
+def _other_runnable_tasks() -> float:
+    if not platforms.LINUX:
+        return os.getloadavg()[0]
     tasks = LOADAVG_PATH.read_text().split()[TASKS_FIELD]
     runnable, _, _ = tasks.partition("/")
     return int(runnable) - 1  # without this task

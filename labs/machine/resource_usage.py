@@ -7,7 +7,10 @@ import re
 import threading
 import time
 from collections.abc import Iterable
+from functools import lru_cache
 from typing import Final, NamedTuple
+
+import psutil
 
 from common import platforms
 
@@ -80,8 +83,8 @@ class CpuTimeMeter:
         with self._lock:
             for process in list(self._used):
                 try:
-                    self._used[process] = time.clock_gettime(cpu_clock_of(process))
-                except OSError:
+                    self._used[process] = _cpu_seconds_of(process)
+                except (OSError, psutil.Error):
                     self._used_by_ended += self._used.pop(process)
             return self._used_by_ended + sum(self._used.values())
 
@@ -95,6 +98,20 @@ class CpuTimeMeter:
         with self._lock:
             for process in processes:
                 self._used.setdefault(process, 0.0)
+
+
+def _cpu_seconds_of(process: int) -> float:
+    """Return the CPU time of a process. Raises `OSError` or `psutil.Error` if it has ended."""
+    if platforms.LINUX:  # there, psutil counts in steps of 10 ms, which is too coarse for `load_monitor`
+        return time.clock_gettime(cpu_clock_of(process))
+    times = _psutil_process(process).cpu_times()
+    return times.user + times.system
+
+
+@lru_cache
+def _psutil_process(process: int) -> psutil.Process:
+    """Making this object takes as long as a measurement, and each server is measured 20 times in a second."""
+    return psutil.Process(process)
 
 
 def cpu_clock_of(process: int) -> int:

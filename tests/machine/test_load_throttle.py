@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
+from common import platforms
 from labs.machine import load_throttle
 from labs.machine.load_throttle import MAX_WAIT_SECONDS, LoadThrottle
 
@@ -27,7 +28,24 @@ def test_a_machine_is_overloaded_if_many_tasks_wait_for_its_busy_processors(
         (tmp_path / "loadavg").write_text(load)
     monkeypatch.setattr(load_throttle, "LOADAVG_PATH", tmp_path / "loadavg")
     monkeypatch.setattr(os, "cpu_count", lambda: 4)
-    monkeypatch.setattr(psutil, "cpu_percent", lambda: busy)
+    monkeypatch.setattr(psutil, "cpu_percent", lambda percpu: [busy] * 4)
+    monkeypatch.setattr(platforms, "LINUX", True)
+    assert load_throttle.is_overloaded() == is_overloaded
+
+
+@pytest.mark.parametrize(
+    ("load_average", "busy", "is_overloaded"),
+    [
+        (9.0, [100, 100, 100, 90], True),
+        (7.0, [100, 100, 100, 100], False),
+        (30.0, [100, 100, 100, 10], False),  # the load has ended, but its average is still high
+    ],
+)
+def test_on_macos_the_load_average_is_the_number_of_waiting_tasks(monkeypatch, load_average, busy, is_overloaded):
+    monkeypatch.setattr(platforms, "LINUX", False)
+    monkeypatch.setattr(os, "getloadavg", lambda: (load_average, 0.0, 0.0))
+    monkeypatch.setattr(os, "cpu_count", lambda: 4)
+    monkeypatch.setattr(psutil, "cpu_percent", lambda percpu=False: busy if percpu else 0.0)
     assert load_throttle.is_overloaded() == is_overloaded
 
 

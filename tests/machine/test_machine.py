@@ -15,7 +15,6 @@ from unittest.mock import Mock
 
 import pytest
 
-from common import platforms
 from labs.machine import load_monitor, tcp_table
 from labs.machine.available_resources import cores
 from labs.machine.load_monitor import MAX_DISK_IO_BYTES, MAX_DISK_READ_BYTES, MAX_LAG, Counters, DiskIO, LoadMonitor
@@ -133,13 +132,11 @@ def test_a_long_delay_is_reported() -> None:
         ([0.02] * 200, 0.9, False),
     ],
 )
-@pytest.mark.parametrize("is_linux", [True, False])
-def test_many_short_delays_before_a_failure_are_reported(monkeypatch, is_linux, delays, own, is_excused):
-    monkeypatch.setattr(platforms, "LINUX", is_linux)
+def test_many_short_delays_before_a_failure_are_reported(delays, own, is_excused):
     seen = LoadMonitor()
     for took in (load_monitor.SAMPLE_INTERVAL + delay for delay in delays):
         seen._add_tick(took, harness_time=0.0, server_time=own * took * cores())
-    assert seen.overload_reason().startswith("on average, the harness had to wait") == (is_excused and is_linux)
+    assert seen.overload_reason().startswith("on average, the harness had to wait") == is_excused
 
 
 @pytest.mark.parametrize(
