@@ -15,12 +15,14 @@ from tests.project.imitation.mac import Mac
 pytestmark = [pytest.mark.slow, pytest.mark.needs("cc"), pytest.mark.skipif(not platforms.LINUX, reason="needs Linux")]
 
 DIFFERENCES = """
-import os, pathlib, psutil, resource, socket, time
+import os, pathlib, psutil, resource, socket, threading, time
 from common import platforms
 from labs.go.go_build import BUILD_ENVIRONMENT
 from labs.processes.process_control import unique_loopback_address
-time.sleep(0.001)
+began = time.monotonic()
+threading.Event().wait(0.02)
 print(
+    time.monotonic() - began > 0.024,
     not platforms.LINUX,
     not pathlib.Path("/proc/stat").exists(),
     not hasattr(psutil.Process().memory_info(), "data"),
@@ -49,7 +51,7 @@ def mac(tmp_path_factory):
 
 def test_our_code_sees_the_differences(mac):
     done = python("-c", DIFFERENCES, folder=ROOT, **mac.environment)
-    assert done.stdout.split() == ["True"] * 8, done.stderr
+    assert done.stdout.split() == ["True"] * 9, done.stderr
 
 
 def test_sleep_moves_the_wall_clock_and_the_event_loop_but_not_the_monotonic_clock(mac):

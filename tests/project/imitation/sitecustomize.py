@@ -12,7 +12,7 @@ To run one command on such a Mac: `python3 tests/project/imitation/mac.py run sh
 
 This removes features from Linux, and adds known errors of macOS. It cannot replace a run on a real Mac. Not imitated:
 
-* The scheduler, slow and fast cores, timers that fire late to save energy, and compressed memory.
+* The scheduler, slow and fast cores, compressed memory, and late timers other than that of `threading.Event`.
 * The network stack, kqueue, and the slowness of F_FULLFSYNC and of a new program's first start.
 * The crash of a forked process that uses Apple's frameworks.
 * File names in another case. A test must add a link for each other spelling: `ln -s Desktop desktop`.
@@ -39,6 +39,7 @@ import selectors  # noqa: F401 (it must choose its selector before `epoll` is re
 import signal
 import socket
 import sys
+import threading
 import time
 
 OUR_PACKAGES = ("labs", "common", "tests", "__main__")
@@ -66,6 +67,11 @@ LOCAL_SOCKET_BUFFER = 8192
 """Source: PIPSIZ in xnu, bsd/kern/uipc_usrreq.c."""
 MAX_SOCKET_PATH = 103
 """Source: `sun_path` in xnu, bsd/sys/un.h."""
+TIMER_LEEWAY = 0.005
+"""A timer may fire late by a quarter of its time, up to this many seconds. In the background, it can be 40 times more.
+
+Source: xnu, `timer_call_slop` in osfmk/kern/timer_call.c, with the values of tier 1 in osfmk/arm/arm_timer.c.
+"""
 
 
 def replaces(owner, name):
@@ -220,6 +226,13 @@ def members(group):
                 yield int(pid)
 
 
+def imitate_timers():
+    @replaces(threading.Event, "wait")
+    def wait(real, event, timeout=None):
+        """The harness measures its delays with this timer."""
+        return real(event, timeout and timeout + min(timeout / 4, TIMER_LEEWAY))
+
+
 def imitate_sockets():
     @replaces(socket.socket, "__init__")
     def create(real, self, *arguments, **options):
@@ -326,6 +339,7 @@ def imitate_macos():
     imitate_files()
     imitate_limits()
     imitate_processes()
+    imitate_timers()
     imitate_sockets()
     sys.meta_path.insert(0, ChangingFinder)
 
