@@ -120,7 +120,8 @@ def test_a_quarter_of_a_container_stays_free(machine, files, has_room):
     assert (machine.admitted(SpareCapacity()) > 0) == has_room
 
 
-def test_servers_with_many_threads_need_more_room(machine):
+def test_servers_with_many_threads_need_more_room(machine, monkeypatch):
+    monkeypatch.setattr(platforms, "LINUX", True)  # only there do threads count as processes
     machine.write({"pids.max": 1000, "pids.current": 500})
     assert machine.admitted(SpareCapacity(processes=available_resources.processes_of_test("go"))) == 0
 
