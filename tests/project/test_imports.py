@@ -71,7 +71,9 @@ def test_only_one_module_decides_whether_a_failure_counts() -> None:
     asks_the_machine = re.compile(
         r"overload_reason|has_run_out_of_memory|has_slept|was_paused|limits\.(reached|explain)"
     )
-    running_tests = [ROOT / "labs" / each for each in ("cluster", "processes", "simulation", "runner", "screen")]
+    running_tests = [
+        ROOT / "labs" / each for each in ("cluster", "processes", "simulation", "runner", "screen", "grade")
+    ]
     assert asks_the_machine.search((ROOT / "labs/machine/blame.py").read_text())
     assert not [
         file for each in running_tests for file in each.rglob("*.py") if asks_the_machine.search(file.read_text())
