@@ -39,15 +39,14 @@ def check_space(options: TestOptions) -> None:
         disk_space.check(options.out or runs_folder())
 
 
-def check_files(run: Path, code: Iterable[Path] = ()) -> None:
-    """Raise `FilesRemoved` if a run has lost its folder, its Python, or one of the folders with the servers' `code`.
-
-    The file of attempts stands for the run's folder, because each test would make the folder itself again.
-    """
-    for path in (run / ATTEMPTS_FILE, Path(sys.executable), *code):
-        if not os.path.exists(path):
-            name = display_path(run if path.name == ATTEMPTS_FILE else path)
-            raise FilesRemoved(f"{name} was removed while the tests ran, so they have no verdict. Run them again")
+def check_files(run: Path | None, code: Iterable[Path] = ()) -> None:
+    """Raise `FilesRemoved` if the folder of a run is gone, or our Python, or a folder with the servers' `code`."""
+    needed = {path: path for path in (Path(sys.executable), *code)}
+    if run is not None:
+        needed[run] = run / ATTEMPTS_FILE  # each test would make the folder itself again
+    for path, sign in needed.items():
+        if not os.path.exists(sign):
+            raise FilesRemoved(f"{display_path(path)} was removed while the tests ran, so they have no verdict")
 
 
 def check_attempt(options: TestOptions, attempt: Attempt) -> None:

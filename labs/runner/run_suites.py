@@ -73,7 +73,7 @@ class _SuiteRun:
         except Exception as error:
             active.crash_if_out_of_memory(error)
             problems.append(traceback.format_exc())
-            disk_check.check_files(self._run.folder, self._code)
+            disk_check.check_files(self._run.folder)  # by now, the sandbox has deleted its builds itself
             disk_check.check_error(self._options, problems[0])
             if excuse := blame.excuse_for_error(error):
                 raise LimitReached(excuse.reason) from error

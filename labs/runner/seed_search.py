@@ -7,6 +7,7 @@ was written for a bug explains it better.
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from itertools import count, cycle
+from pathlib import Path
 from typing import Final
 
 from labs.catalogue.discovery import warn_once
@@ -14,6 +15,7 @@ from labs.catalogue.graded_item import GradedItem
 from labs.catalogue.order import quick_first
 from labs.cluster.episodes import EpisodeCounts
 from labs.cluster.outcome import Outcome
+from labs.runner import disk_check
 from labs.runner.built_programs import simulated_program
 from labs.runner.options import TestOptions
 from labs.runner.selected_tests import selected
@@ -63,6 +65,8 @@ class SeedSearch:
         self.items = {item.target: item for item in selected(options, search=True)}
         packages = dict.fromkeys(item.suite.package for item in self.items.values())
         self._go = {package: simulated_program(options, package, warn_once) for package in packages}
+        self._code = [options.submission] if options.submission else []
+        self._code += [Path(program.folder) for program in self._go.values() if program]
         self.first = options.seeds_from()[0]
         """The first seed."""
         self.newest = self.first
@@ -76,9 +80,10 @@ class SeedSearch:
         """The test that failed, and its failed run."""
 
     def run(self, until: float, on_pass: Callable[[], object]) -> None:
-        """Run tests on all cores until one fails, or until `awake_clock` reaches `until`."""
+        """Run tests on all cores until one fails, or until `awake_clock` reaches `until`. Raises `FilesRemoved`."""
         with SimWorker(self._options.sim_workers) as workers:
             for job, outcome in workers.run_jobs(self._jobs()):
+                disk_check.check_files(None, self._code)
                 test = f"{job.file}::{job.test}"
                 self.tallies[test] += outcome.tally
                 self._seconds[test] += outcome.real_seconds

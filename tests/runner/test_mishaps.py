@@ -1,5 +1,6 @@
 """A whole `lab test` blames the solution for no mishap. `tests/processes/test_interruptions.py` has single tests."""
 
+import math
 import os
 import signal
 import subprocess
@@ -7,7 +8,10 @@ import sys
 
 import pytest
 
+from labs.course import inherited_course
 from labs.runner import disk_check
+from labs.runner.options import TestOptions as Options
+from labs.runner.seed_search import SeedSearch
 from labs.scoring.results import ATTEMPTS_FILE
 from labs.support.exit_status import EXIT_INCONCLUSIVE, EXIT_PASSED, FilesRemoved
 from tests.building import projects
@@ -98,6 +102,16 @@ def test_the_run_stops_with_one_line_if_its_files_are_removed(start, tmp_path, r
     assert process.returncode == EXIT_INCONCLUSIVE, shown
     (line,) = shown.splitlines()
     assert line.startswith(f"lab: {removed} was removed while the tests ran")
+
+
+@pytest.mark.slow
+def test_a_search_stops_if_the_code_is_removed(tmp_path):
+    mine = right(tmp_path / "mine")
+    options = Options(course=inherited_course(), targets=(projects.TEST,), world="sim", submission=mine)
+    search = SeedSearch(options)
+    mine.rename(tmp_path / "trash")
+    with pytest.raises(FilesRemoved, match="mine was removed"):
+        search.run(math.inf, on_pass=pytest.fail)
 
 
 def test_the_run_needs_its_python(tmp_path, monkeypatch):
