@@ -5,11 +5,11 @@ Labs import only `testing` and `layout`. These are the packages. Each one import
 Foundations:
 
 * `support`: Helpers for all other packages: paths, files, exit statuses, text, HTML.
+* `machine`: The limits and the load of this machine, how many tests fit on it, and whether it is to blame.
 * `update`: `lab update` brings a release of the handout into a student's repository, and repairs conflicts.
 * `go`: Solutions in Go: the kit that they build on, the files of a build, and the stacks of goroutines.
 * `course`: The course and its labs, as `course.toml` and the manifests describe them, and the labs of a submission.
 * `building`: Builds a submission in a compiled language, and explains a build that fails.
-* `machine`: The limits and the load of this machine, how many tests fit on it, and whether it is to blame.
 
 Evidence:
 

@@ -44,6 +44,9 @@ def main() -> None:
     except BaseException as error:
         if is_interruption(error):
             sys.exit(EXIT_INTERRUPTED)
+        if not os.path.exists(sys.executable):
+            print(f"lab: {sys.executable} was removed while the command ran. Try again", file=sys.stderr)
+            sys.exit(EXIT_INCONCLUSIVE)
         if limit := _reached_limit(error):
             print(f"lab: {limit}", file=sys.stderr)
             sys.exit(EXIT_INCONCLUSIVE)

@@ -8,7 +8,7 @@ from labs.cluster.attack import Attack
 from labs.cluster.background_tasks import Actor, Stream, held_request
 from labs.cluster.disks import DiskFaults, Remains, ServerDisk
 from labs.cluster.episodes import Episode, Step
-from labs.cluster.failure_subjects import about, catches
+from labs.cluster.failure_subjects import about, catches, safety_check
 from labs.cluster.faults import EVIL, NONE, UNRELIABLE, Faults
 from labs.cluster.grading import (
     Inconclusive,
@@ -54,6 +54,7 @@ __all__ = [  # noqa: RUF022  # the reference page has this order, and these head
     "expect_equal",
     "about",
     "catches",
+    "safety_check",
     "shown",
     "contrast",
     # The cluster

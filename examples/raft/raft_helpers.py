@@ -7,7 +7,7 @@ from typing import Final
 from raft_messages import Applied, GetReport, GetState, Report, State, Submit
 
 from common.wire import Record
-from labs.testing import ANSWER_WITHIN, CallFailed, Cluster, Faults, NotInTime, about, shown
+from labs.testing import ANSWER_WITHIN, CallFailed, Cluster, Faults, NotInTime, about, safety_check, shown
 
 ELECTION_WITHIN: Final = 5.0
 """Seconds in which a connected majority must have a leader."""
@@ -49,12 +49,14 @@ class Watch:
         """Note the state in a snapshot that the test sends."""
         self._digests[index] = "the leader", digest
 
+    @safety_check()
     def leads(self, term: int, name: str) -> None:
         """Note that a peer was the leader of a term."""
         first = self.leaders.setdefault(term, name)
         with about(servers=[first, name]):
             assert first == name, f"both {first} and {name} were the leader of term {term} (Election Safety, §5.2)"
 
+    @safety_check()
     def applies(self, name: str, applied: Applied) -> None:
         """Note a call of a peer's state machine."""
         index, before = applied.index, self.reached.get(name, 0)

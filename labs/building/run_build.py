@@ -5,19 +5,22 @@ import subprocess
 import tempfile
 from collections.abc import Callable
 from contextlib import suppress
+from itertools import count
 from pathlib import Path
 from typing import IO, Final
 
 import psutil
 
 from labs.building import build_cache
-from labs.building.build_definition import Build, NotBuilt
+from labs.building.build_definition import Build, BuildFailed, NotBuilt
 from labs.course.submission import SubmissionCommand
 from labs.go import go_build
+from labs.machine import blame
 from labs.support import run_pruning
 from labs.support.clean_environment import for_servers
+from labs.support.exit_status import FilesRemoved
 from labs.support.files import remove_tree
-from labs.support.paths import runs_folder
+from labs.support.paths import display_path, runs_folder
 from labs.support.text import pluralize
 
 BUILDS_FOLDER: Final = run_pruning.BUILDS_FOLDER
@@ -57,17 +60,34 @@ def ensure_built(build: Build, builds: Path | None, announce: ProgressCallback) 
     # The workshop is the folder in which the build runs. Go's cache knows a package by its path. So all builds with the
     # kit share one workshop, and are moved to their places afterwards.
     workshop = builds if build.uses_kit else place
+    has_begun = False
     try:
         with build_cache.claim_folder(place), build_cache.exclusive_lock(workshop / "lock"):
             if not (place / "done").exists():
+                has_begun = True
                 announce(build.announcement)
                 remove_tree(place / "code")
-                _run(build, workshop / "code", announce)
+                _run_again_if_killed(build, workshop / "code", announce)
                 (workshop / "code").rename(place / "code")
                 (place / "done").touch()
-    except OSError as error:
-        raise NotBuilt(f"cannot build in {builds}: {error}") from None
+    except (BuildFailed, NotBuilt, OSError) as error:
+        if has_begun and not (workshop / "lock").exists():
+            raise FilesRemoved(f"{display_path(builds)} was removed during a build. Try again") from None
+        if isinstance(error, OSError):
+            raise NotBuilt(f"cannot build in {builds}: {error}") from None
+        raise
     return place / "code"
+
+
+def _run_again_if_killed(build: Build, code: Path, announce: ProgressCallback) -> None:
+    for kills_before in count():
+        try:
+            _run(build, code, announce)
+            return
+        except (BuildFailed, NotBuilt) as error:
+            if not blame.excuses_build(error, kills_before):
+                raise
+            announce("The build was killed, and starts again")
 
 
 def _run(build: Build, code: Path, announce: ProgressCallback) -> None:

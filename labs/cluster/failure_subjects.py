@@ -6,6 +6,7 @@ from typing import NamedTuple, TypeVar
 
 from msgspec.structs import asdict, replace
 
+from labs.cluster.errors import NotInTime, ServerStopped
 from labs.traces.events import Subject
 
 E = TypeVar("E", bound=BaseException)
@@ -109,6 +110,26 @@ def catches(text: str = "", /, *, wrong: str = "", lost: str = "", twice: str = 
         given = {symptom: str(hint) for symptom, hint in texts.items() if hint}
         vars(error)["lab_hints"] = given | hints_of(error)
         raise
+
+
+@contextmanager
+def safety_check() -> Iterator[None]:
+    """Mark checks that a correct solution passes however late its messages are, such as the agreement of two peers.
+
+    Such a failure counts even if the machine was busy or has slept. Any other failure may then be repeated. Use this
+    as a `with` block, or as the decorator `@safety_check()` of a function that is not async. The check of the clerks'
+    history needs no mark.
+    """
+    try:
+        yield
+    except AssertionError as error:
+        vars(error)["lab_is_unsafe"] = not isinstance(error, NotInTime | ServerStopped)
+        raise
+
+
+def violates_safety(error: BaseException) -> bool:
+    """Whether a `safety_check` has raised this error."""
+    return bool(vars(error).get("lab_is_unsafe"))
 
 
 def hints_of(error: BaseException) -> dict[str, str]:

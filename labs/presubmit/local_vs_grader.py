@@ -62,7 +62,7 @@ class RehearsalResult:
     hanging: set[str] = field(default_factory=set)
     """The roles whose start has not ended in time."""
     failing: list[str] = field(default_factory=list)
-    """The tests that have failed for another reason than a difference."""
+    """The tests that fail on the student's own folder, too."""
     failed_imports: list[Discrepancy] = field(default_factory=list)
     """The failures in which a server could not import a module."""
 
@@ -161,14 +161,21 @@ def _compare(ready: WorkerReady, grader: _Worker, home: _Worker, seconds: float,
     if results and all(result.status == "inconclusive" for result in results):
         raise CheckFailed(last_line(results[0].message))
     failures = [result for result in results if result.status in ("failed", "hung")]
-    confirmed = grading_only_failures(failures, grader.run_round, home.run_round)
+    failing = [result.test for result in failures if _is_unwritten(result)]
+
+    def at_home(round_: RoundRequest) -> list[RehearsedTest]:
+        repeated = home.run_round(round_)
+        failing.extend(result.test for result in repeated if result.status == "failed")
+        return repeated
+
+    confirmed = grading_only_failures(failures, grader.run_round, at_home)
     by_place = {location_in_log(result.message): result for result in reversed(confirmed)}
     return RehearsalResult(
         has_sandbox,
         differences=[_describe(result) for result in by_place.values()],
         roles={role for result in results for role in result.roles},
         hanging={role for result in results for role in result.starting},
-        failing=[result.test for result in failures if result.status == "failed" and result not in confirmed],
+        failing=failing,
         failed_imports=[_describe(result) for result in failures if _FAILED_IMPORT.search(result.message.strip())],
     )
 
@@ -181,7 +188,7 @@ def grading_only_failures(
     """Return those of the failures in grading that do not happen at home."""
     if explained := [result for result in failures if ERROR_PREFIX in last_line(result.message)]:
         return explained
-    suspects = [result for result in failures if "NotImplementedError" not in result.message]
+    suspects = [result for result in failures if not _is_unwritten(result)]
     for number in range(CONFIRMATION_ROUNDS):
         if number > 0 and suspects:
             print(
@@ -195,6 +202,10 @@ def grading_only_failures(
         home = _statuses(at_home, suspects, RERUN_MARGIN_SECONDS)
         suspects = [result for result in suspects if home.get(result.test) in _BETTER_STATUSES[result.status]]
     return suspects
+
+
+def _is_unwritten(result: RehearsedTest) -> bool:
+    return "NotImplementedError" in result.message
 
 
 def _statuses(

@@ -14,6 +14,7 @@ from labs.presubmit import CheckFailed, last_line
 from labs.presubmit.local_vs_grader import rehearsal_sandbox
 from labs.presubmit.worker_protocol import ImportReport
 from labs.sandbox.policy import allowed_environment
+from labs.support import awake_clock
 
 IMPORT_TIMEOUT: Final = 10.0
 """Seconds for one import. In grading, a server has this long for its whole start."""
@@ -35,11 +36,14 @@ def run(course: Course, package: str, code: Path, harness: Path, libraries: Coll
 def _run_worker(arguments: list[str], folder: Path, environment: dict[str, str]) -> ImportReport:
     command = [sys.executable, "-P", "-m", "labs.presubmit.import_worker", *arguments]
     try:
-        done = subprocess.run(
-            command, cwd=folder, env=environment, input=b"", capture_output=True, timeout=WORKER_TIMEOUT, check=False
+        report = awake_clock.check_output(
+            command, WORKER_TIMEOUT, cwd=folder, env=environment, stdin=subprocess.DEVNULL
         )
     except subprocess.TimeoutExpired:
         raise CheckFailed(f"it took more than {WORKER_TIMEOUT:g} seconds") from None
-    if not done.stdout:
-        raise CheckFailed(last_line(done.stderr.decode(errors="replace")) or "its process has ended")
-    return msgspec.json.decode(done.stdout, type=ImportReport)
+    except subprocess.CalledProcessError as error:
+        if not (report := error.stdout):
+            raise CheckFailed(last_line(error.stderr.decode(errors="replace")) or "its process has ended") from None
+    if not report:
+        raise CheckFailed("its process has ended")
+    return msgspec.json.decode(report, type=ImportReport)

@@ -167,6 +167,11 @@ class ForkServerClient:
 
     # --- for the cluster ---------------------------------------------------------------------------------------------
 
+    @property
+    def is_running(self) -> bool:
+        """Whether there is a fork server process."""
+        return self._process is not None
+
     async def open(self) -> None:
         """Start the fork server process if it is not running.
 

@@ -329,7 +329,8 @@ class ProcessCluster(Cluster):
         """Called when a server's process has ended. Record a crash, unless the harness has killed the process."""
         if process.killed:
             return
-        self.exit_codes.append(process.code or 0)
+        if self._fork_server.is_running and not self._is_over:  # otherwise all servers have been killed together
+            self.exit_codes.append(process.code or 0)
         try:
             self._logs.follow(name)
             self.record("crash", name, text=process.how or "")

@@ -21,8 +21,6 @@ STDOUT_FILENO: Final = 1
 STDERR_FILENO: Final = 2
 PR_SET_PDEATHSIG: Final = 1
 PR_SET_CHILD_SUBREAPER: Final = 36
-CRASH_SIGNALS: Final = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT)
-"""A process ends with one of these signals if it crashes. With any other signal, somebody has killed it."""
 SYS_tgkill: Final = {"x86_64": 234, "aarch64": 131}.get(os.uname().machine)
 """The number of the system call that signals one thread. Not every C library has a function for it."""
 

@@ -1,5 +1,6 @@
 """The programs of a submission that is not in Python. A run builds each of them once for each world."""
 
+from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from labs.building import BuildFailed, NotBuilt, ProgressCallback, diagnosis
@@ -59,7 +60,13 @@ class ProgramCache:
             self._known[package, world] = self._build(package, world, announce)
         return self._known[package, world]
 
-    def _build(self, package: str, world: World, announce: ProgressCallback, kills_before: int = 0) -> Program:
+    def folders(self) -> list[Path]:
+        """Return the folders from which servers start: the submission, and its builds so far."""
+        built = [each for program in self._known.values() for each in (program.command, program.simulated) if each]
+        submission = [self._options.submission] if self._options.submission else []
+        return [*submission, *(Path(each.folder) for each in built)]
+
+    def _build(self, package: str, world: World, announce: ProgressCallback) -> Program:
         options = self._options
         command = _command(options, package)
         if command is None:
@@ -73,9 +80,6 @@ class ProgramCache:
             if excuse := blame.excuse_for_error(error, command.language):
                 beginning = "\n".join(str(error).splitlines()[:MAX_QUOTED_LINES])
                 return Program(error=f"{excuse.reason}\nThis happened: {beginning}", has_verdict=False)
-            if not options.sandbox and blame.excuses_build(error, kills_before):
-                announce("the build was killed, and starts again")
-                return self._build(package, world, announce, kills_before + 1)
             return Program(error=str(error), has_verdict=isinstance(error, BuildFailed))
         warning = "" if command.kit else diagnosis.warning(built)
         return program._replace(command=built, warning=warning, parameters=command.parameters())

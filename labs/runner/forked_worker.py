@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple, NoReturn
 
 import psutil
 
+from labs.machine import blame
 from labs.processes import process_control
 from labs.runner.active_run import ActiveRun
 from labs.runner.run_events import RunEvent
@@ -76,9 +77,9 @@ class Worker:
             message: Message = self.connection.recv()
         except (EOFError, OSError):
             status = self.wait()
-            was_killed = status < 0 and -status not in process_control.CRASH_SIGNALS
+            was_killed = status < 0 and not blame.has_harness_crashed(status)
             how = process_control.describe_exit(status)
-            advice = " Another program has killed it. Run the test again." if was_killed else ""
+            advice = " Run the test again." if was_killed else ""
             return Ended(f"the process that ran this test ended with {how}.{advice}", has_crashed=not was_killed)
         return message
 

@@ -16,6 +16,7 @@ from common.snapshot import Snapshot
 from labs import linearizability
 from labs.catalogue.graded_item import GradedItem
 from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, hang_report, log_warnings
+from labs.cluster.failure_subjects import violates_safety
 from labs.cluster.final_state import query_final_state
 from labs.cluster.grading import GradedTest, NoStart
 from labs.cluster.outcome import Outcome, ProcessDetails, outcome_of
@@ -160,9 +161,8 @@ class ProcessRun:
 
     def _with_blame(self, outcome: Outcome, error: Exception) -> Outcome:
         """Take the verdict from a run that has not passed, if it has an excuse."""
-        facts = self._facts(outcome, error)
-        excuse = blame.excuse_for_run(facts)
-        outcome = outcome.with_process(was_killed=any(map(blame.is_kill, facts.exit_codes)))
+        excuse = blame.excuse_for_run(self._facts(outcome, error))
+        outcome = outcome.with_process(was_killed=any(map(blame.is_kill, self._cluster.exit_codes)))
         if isinstance(error, NotConfined):
             outcome = outcome.with_process(advice="`lab doctor` checks the sandbox.")
         if excuse and excuse.kind != "busy" and outcome.finding.cause == "crash":
@@ -182,9 +182,10 @@ class ProcessRun:
         # An assertion is no error of the harness, and may quote a server.
         errors = [repr(each) for each in machine_limits.chain_of(error) if not isinstance(each, AssertionError)]
         return blame.FailedRun(
-            has_wrong_answer=lambda: isinstance(error, NotLinearizable | ForbiddenReply) or self._finds_wrong_answer(),
+            has_wrong_answer=lambda: _is_wrong_answer(error) or self._finds_wrong_answer(),
             has_broken_rule=type(error) is ServerStopped and cluster.was_stopped,
-            may_be_late=outcome.status != "inconclusive" and _may_be_late(error),
+            has_server_crashed=isinstance(error, ServerStopped) and not isinstance(error, ServerSuspected),
+            may_be_load=outcome.status != "inconclusive" and not isinstance(error, PackageNotImported | MemoryError),
             is_graded=self._circumstances.is_graded,
             shares_machine=self._circumstances.shares_machine,
             language=cluster.language,
@@ -236,11 +237,8 @@ def _with_time_limit(item: GradedItem) -> GradedTest:
     return limited
 
 
-def _may_be_late(error: Exception) -> bool:
-    """Whether a correct submission can fail like this on a busy machine."""
-    if isinstance(error, ServerSuspected):
-        return True
-    return not isinstance(error, NotLinearizable | ForbiddenReply | ServerStopped | PackageNotImported | MemoryError)
+def _is_wrong_answer(error: Exception) -> bool:
+    return isinstance(error, NotLinearizable | ForbiddenReply) or violates_safety(error)
 
 
 def _silence_task_errors() -> None:

@@ -13,6 +13,7 @@ import gc
 import os
 import signal
 import sys
+from collections.abc import Generator
 from contextlib import suppress
 from itertools import chain
 from pathlib import Path
@@ -27,6 +28,7 @@ from labs.catalogue.order import essential_first_shares
 from labs.cluster.grading import GradingInfo, grading_info_of
 from labs.processes import process_control
 from labs.processes.shutdown_signals import hide_errors_of_abandoned_generators
+from labs.runner import disk_check
 from labs.runner.active_run import ActiveRun, sandbox_for
 from labs.runner.options import TestOptions
 from labs.runner.parametrization import RunVariant, case_of, variants
@@ -34,7 +36,7 @@ from labs.runner.pytest_hooks import CASE_KEY, RUN_KEY, is_skipped
 from labs.runner.pytest_options import add_options, read_options
 from labs.runner.pytest_selection import SelectionHooks, graded_item, is_graded
 from labs.runner.run_events import Printed, RunEvent
-from labs.support.exit_status import BadUsage, redirect_to_devnull
+from labs.support.exit_status import EXIT_INCONCLUSIVE, BadUsage, FilesRemoved, redirect_to_devnull
 from labs.support.run_folders import Run
 
 pytest_plugins = ["labs.runner.pytest_hooks"]
@@ -64,6 +66,18 @@ def _begin_run(config: pytest.Config, options: TestOptions) -> ActiveRun:
     if not config.getoption("collectonly"):
         active.enter_sandbox()
     return active
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    """End the session if a graded test has failed after the code or Python was removed."""
+    report = yield
+    if report.failed and CASE_KEY in item.stash:
+        try:
+            disk_check.check_files(None, item.config.stash[RUN_KEY].runner.programs.folders())
+        except FilesRemoved as error:
+            pytest.exit(str(error), EXIT_INCONCLUSIVE)
+    return report
 
 
 def _print_output(event: RunEvent) -> None:

@@ -4,7 +4,7 @@ import os
 import time
 import traceback
 from collections.abc import Sequence
-from pathlib import Path, PurePosixPath
+from pathlib import PurePosixPath
 
 from msgspec.structs import replace
 
@@ -12,6 +12,7 @@ from labs.catalogue.graded_item import GradedItem
 from labs.machine import blame
 from labs.runner import disk_check, pytest_main
 from labs.runner.active_run import ActiveRun, sandbox_for
+from labs.runner.built_programs import ProgramCache
 from labs.runner.dispatcher import Dispatcher
 from labs.runner.finished_run import FinishedRun
 from labs.runner.in_simulation import SeedsInterrupted
@@ -56,8 +57,7 @@ class _SuiteRun:
         self._attempts: dict[str, Attempt] = {}
         """The result of each finished case, by its id."""
         self._unbuilt: frozenset[str] = frozenset()
-        self._code: list[Path] = [options.submission.absolute()] if options.submission else []
-        """The folders from which the servers start."""
+        self._programs: ProgramCache
 
     def run(self) -> FinishedRun:
         """Run all cases. However that ends, stop all processes."""
@@ -100,6 +100,7 @@ class _SuiteRun:
         sandbox = sandbox_for(self._options, self._run)
         active = ActiveRun(self._options, self._run, sandbox, self._workers.seeds, self._prompt)
         active.notify = self._on_event
+        self._programs = active.runner.programs
         active.enter_sandbox()
         self._run.make_folder()
         (self._run.folder / ATTEMPTS_FILE).touch()
@@ -113,7 +114,6 @@ class _SuiteRun:
                 program = active.runner.programs.get(package, world, lambda line: self._notify(Building(line)))
                 if program.error:
                     break
-                self._code += [Path(built.folder) for built in (program.command, program.simulated) if built]
             names = frozenset(suite.name for suite in suites if suite.package == package)
             if program.error:
                 self._unbuilt |= names
@@ -138,7 +138,7 @@ class _SuiteRun:
 
     def _on_event(self, event: RunEvent) -> None:
         """Save the result of a finished case, and pass each event on."""
-        disk_check.check_files(self._run.folder, self._code)
+        disk_check.check_files(self._run.folder, self._programs.folders())
         if isinstance(event, Finished) and event.attempt:
             disk_check.check_attempt(self._options, event.attempt)
             self._attempts[event.case] = event.attempt

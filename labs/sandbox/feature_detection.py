@@ -30,6 +30,7 @@ from labs.sandbox.jail import Jail
 from labs.sandbox.layers import Layer, LayerName, ProbeResult
 from labs.sandbox.limits import Limits
 from labs.sandbox.policy import readable_paths
+from labs.support import awake_clock
 
 LIMITS: Final = Limits(files=64)
 LAYER_PROBE_TIMEOUT: Final = 10.0
@@ -153,8 +154,8 @@ def _run_checks(checks: list[Callable[[ProbeTargets], str]], outside: ProbeTarge
     except (LayerUnavailable, OSError) as error:
         answer = {"missing": str(error)}
     print(json.dumps(answer), flush=True)
-    time.sleep(LAYER_PROBE_TIMEOUT)
-    sys.exit()
+    while True:  # the harness kills this process, which may take long if the harness is paused
+        time.sleep(LAYER_PROBE_TIMEOUT)
 
 
 # --- the harness's part ----------------------------------------------------------------------------------------------
@@ -191,8 +192,7 @@ def _answer(started: ConfinedProcess, log: Path) -> dict[str, Any]:
 
     Until then, allow every connection that the process makes.
     """
-    deadline = time.monotonic() + LAYER_PROBE_TIMEOUT
-    while time.monotonic() < deadline:
+    for _ in awake_clock.timeouts(LAYER_PROBE_TIMEOUT):
         output = untrusted_files.read(log, MAX_ANSWER_BYTES)
         if output.endswith(b"\n"):
             return cast(dict[str, Any], json.loads(output))

@@ -15,6 +15,7 @@ import msgspec
 
 from common import platforms
 from labs.machine import machine_limits
+from labs.support import awake_clock
 from labs.support.exit_status import BadUsage
 from labs.support.paths import python_path
 
@@ -97,20 +98,15 @@ def probe(results: Path) -> ProbeResult:
     if PROBE_RESULT_ENV_VAR in os.environ:
         return msgspec.json.decode(os.environ[PROBE_RESULT_ENV_VAR], type=ProbeResult)
     try:
-        done = subprocess.run(
-            [sys.executable, "-P", "-m", "labs.sandbox.feature_detection", results],
-            capture_output=True,
-            timeout=PROBE_TIMEOUT,
-            check=True,
-            env=dict(os.environ, PYTHONPATH=python_path()),
-        )
+        command = [sys.executable, "-P", "-m", "labs.sandbox.feature_detection", str(results)]
+        output = awake_clock.check_output(command, PROBE_TIMEOUT, env=dict(os.environ, PYTHONPATH=python_path()))
     except subprocess.TimeoutExpired:
         raise NoSandbox(f"its check took more than {PROBE_TIMEOUT:g} s") from None
     except subprocess.CalledProcessError as error:
         machine_limits.raise_if_reached(error)
         last_line = error.stderr.decode(errors="replace").strip().rpartition("\n")[2]
         raise NoSandbox(f"its check failed ({last_line or error.returncode})") from None
-    result = msgspec.json.decode(done.stdout, type=ProbeResult)
+    result = msgspec.json.decode(output, type=ProbeResult)
     # A layer that has failed because of a limit is not missing, and no server should run without it.
     machine_limits.raise_if_reached("\n".join(layer.found for layer in result.layers if not layer.works))
     return result

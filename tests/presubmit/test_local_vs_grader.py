@@ -1,6 +1,7 @@
 """`lab pack` warns of a failure that only grading has, with the sandbox and without it."""
 
 import shutil
+from unittest.mock import Mock
 
 import pytest
 
@@ -8,7 +9,7 @@ from labs.archives.pack import pack
 from labs.course import inherited_course
 from labs.presubmit import local_vs_grader
 from labs.presubmit.local_vs_grader import grading_only_failures
-from labs.presubmit.worker_protocol import RehearsedTest
+from labs.presubmit.worker_protocol import RehearsedTest, WorkerReady
 from tests.commands import ROOT, lab
 
 NO_SANDBOX = {
@@ -55,6 +56,14 @@ def test_a_hang_counts_only_if_the_test_passes_at_home(at_home, counts):
     assert (
         bool(grading_only_failures([RehearsedTest("a", "hung")], rounds_with("hung"), rounds_with(at_home))) == counts
     )
+
+
+@pytest.mark.parametrize(("at_home", "failing"), [("passed", []), ("failed", ["a"])])
+def test_a_test_is_called_failing_only_if_it_fails_at_home(at_home, failing):
+    """The first round may have failed because the command was paused."""
+    grader, home = Mock(run_round=rounds_with("failed", "passed")), Mock(run_round=rounds_with(at_home))
+    result = local_vs_grader._compare(WorkerReady(["a"]), grader, home, 1.0, has_sandbox=True)
+    assert (result.failing, result.differences) == (failing, [])
 
 
 @pytest.fixture

@@ -11,6 +11,7 @@ import pytest
 from labs.machine import interruptions
 from labs.machine.blame import MAX_INTERRUPTED_RUNS
 from labs.runner.retries import REQUIRED_PASSES
+from labs.testing import NotInTime, safety_check
 from tests.processes.test_verdicts import bench, is_not_linearizable  # noqa: F401
 
 pytestmark = pytest.mark.slow
@@ -128,9 +129,32 @@ def test_a_wrong_answer_counts_after_any_mishap(bench, mishap):  # noqa: F811
     assert (attempt.status, attempt.failure.finding.error, unlucky.runs) == ("failed", "NotLinearizable", 1)
 
 
-def test_a_crash_is_no_kill(bench):  # noqa: F811
+@pytest.mark.parametrize(("error", "status"), [(AssertionError, "failed"), (NotInTime, "passed")])
+@pytest.mark.parametrize("is_busy", [False, True])
+def test_a_failed_safety_check_counts_after_any_delay(bench, sleeps, error, status, is_busy):  # noqa: F811
+    async def disagrees(cluster):
+        if not is_busy:
+            await sleeps(cluster)
+        with safety_check():
+            raise error("two decisions")
+
+    bench.busy = [is_busy]
+    assert bench.run(Unlucky(disagrees).test).status == status
+
+
+def test_in_grading_a_server_that_always_kills_itself_fails(bench):  # noqa: F811
+    unlucky = Unlucky(kills("server", SIGKILL), ALWAYS)
+    assert (bench.run(unlucky.test, is_grading=True).status, unlucky.runs) == ("failed", MAX_INTERRUPTED_RUNS)
+
+
+def test_no_delay_excuses_a_crash(bench, sleeps):  # noqa: F811
+    async def crashes(cluster):
+        await is_paused(cluster)
+        await sleeps(cluster)
+        await kills("server", SIGSEGV)(cluster)
+
     bench.busy = [True]
-    unlucky = Unlucky(kills("server", SIGSEGV))
+    unlucky = Unlucky(crashes)
     assert (bench.run(unlucky.test).status, unlucky.runs) == ("failed", 1)
 
 
@@ -138,11 +162,10 @@ def test_a_crash_is_no_kill(bench):  # noqa: F811
     ("mishap", "busy", "status", "runs"),
     [
         (kills("fork server", SIGKILL), False, "failed", 1),
-        (kills("server", SIGKILL), False, "failed", 1),
-        (kills("server", SIGTERM), True, "failed", 1),
+        (kills("fork server", SIGTERM), False, "failed", 1),
         (loses_its_links, False, "failed", 1),
         (kills("fork server", SIGKILL), True, "passed", 1 + REQUIRED_PASSES),
-        (kills("server", SIGKILL), True, "passed", 1 + REQUIRED_PASSES),
+        (kills("server", SIGKILL), False, "passed", 1 + REQUIRED_PASSES),
         (is_paused, False, "passed", 1 + REQUIRED_PASSES),
     ],
 )

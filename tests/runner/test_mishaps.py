@@ -2,20 +2,23 @@
 
 import math
 import os
+import shutil
 import signal
 import subprocess
 import sys
 
 import pytest
 
+from labs.building import build_submission
 from labs.course import inherited_course
+from labs.course.submission import commands
 from labs.runner import disk_check
 from labs.runner.options import TestOptions as Options
 from labs.runner.seed_search import SeedSearch
 from labs.scoring.results import ATTEMPTS_FILE
 from labs.support.exit_status import EXIT_INCONCLUSIVE, EXIT_PASSED, FilesRemoved
 from tests.building import projects
-from tests.commands import LAB, LIMIT, ROOT, lab
+from tests.commands import LAB, LIMIT, ROOT, lab, python
 from tests.grade.classes import right, until
 from tests.programs import need
 from tests.project.imitation.mac import Mac
@@ -96,7 +99,7 @@ def test_a_test_runs_again_after_a_pause(start, tmp_path):
 @pytest.mark.parametrize(("removed", "workers"), [("run", "0"), ("run", "1"), ("mine", "1")])
 def test_the_run_stops_with_one_line_if_its_files_are_removed(start, tmp_path, removed, workers):
     process = start("-n", workers, "--submission", right(tmp_path / "mine"))
-    (tmp_path / removed).rename(tmp_path / "trash")
+    shutil.rmtree((tmp_path / removed).rename(tmp_path / "trash"), ignore_errors=True)
     (tmp_path / "go on").touch()
     shown, _ = process.communicate(timeout=LIMIT)
     assert process.returncode == EXIT_INCONCLUSIVE, shown
@@ -135,6 +138,27 @@ def test_a_build_that_is_killed_starts_again(tmp_path, ending, times, builds):
     shown = lab("test", projects.TEST, "--submission", mine, "--out", "run", folder=tmp_path, status=1).stdout
     assert len(log.read_text()) == builds
     assert ("mine is wrong" in shown) == (times == 1)
+
+
+@pytest.mark.slow
+def test_a_build_whose_folder_is_removed_has_not_failed(tmp_path):
+    mine = projects.write(
+        tmp_path / "mine", "sh build.sh", "./server", {"build.sh": f"rm -r {tmp_path}/builds; exit 1"}
+    )
+    command = commands(inherited_course(), mine)["lab1_pbservice"]
+    with pytest.raises(FilesRemoved, match="builds was removed during a build"):
+        build_submission(command, tmp_path / "builds")
+
+
+@pytest.mark.slow
+def test_plain_pytest_stops_if_the_code_is_removed(tmp_path):
+    mine = right(tmp_path / "mine")
+    (mine / "lab1_pbservice/__init__.py").write_text(f"import shutil\nshutil.rmtree({str(mine)!r})\n1 / 0")
+    test = "tests/graded/lab1/test_viewservice.py::test_first_primary"
+    done = python("-m", "pytest", test, "--submission", mine, "--out", tmp_path / "run")
+    assert done.returncode == EXIT_INCONCLUSIVE, done.stdout
+    assert "mine was removed while the tests ran" in done.stdout
+    assert "FAILED" not in done.stdout
 
 
 @pytest.mark.slow

@@ -12,7 +12,7 @@ from typing import Final
 from majority_scenarios import Scenarios
 
 from common.protocol import Decided, DoneUpTo, Forgotten, Max, Min, Pending, Start, Status
-from labs.testing import Cluster, NotInTime, about, contrast, expect_equal, fixture, live_memory, shown
+from labs.testing import Cluster, NotInTime, about, contrast, expect_equal, fixture, live_memory, safety_check, shown
 
 DECIDE_WITHIN: Final = 30.0
 """Seconds within which peers that reach a majority must agree. The original tests allowed the same time."""
@@ -203,6 +203,7 @@ class Peers:
                     self._about_status(name, seq, self._dones.get(who)),
                     about(servers=[who]),
                     self._breach(rules="A12"),
+                    safety_check(),
                 ):
                     raise AssertionError(
                         f"Status({seq}) at {name} gave Forgotten, but {who} may still need that instance: "
@@ -214,6 +215,7 @@ class Peers:
                 self._about_status(name, seq, self._knowing[name, seq]),
                 about(values=[self.decided[seq][0]]),
                 self._breach(rules="A2 A12"),
+                safety_check(),
             ):
                 raise AssertionError(f"Status({seq}) at {name} gave Pending, but {name} had already given {before}")
         return status
@@ -229,6 +231,7 @@ class Peers:
             return [*statuses, self._knowing.get((self.decided[seq][1], seq))]
         return [*statuses, *self._starts.get(seq, [])[-1:]]
 
+    @safety_check()
     def _check_decision(self, name: str, seq: int, value: str) -> None:
         """Check that the value which a peer reports as decided was proposed, and that no peer has reported another."""
         first, who = self.decided.setdefault(seq, (value, name))

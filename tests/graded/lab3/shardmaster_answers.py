@@ -12,7 +12,7 @@ from itertools import combinations
 from shardmaster_helpers import Asked, Masters, expect_config
 
 from common.protocol import Config, Join, Leave, Move, Query
-from labs.testing import Operation, about, contradiction
+from labs.testing import Operation, about, contradiction, safety_check
 
 Answer = tuple[Asked, Config]
 """A Query for the newest configuration, and its answer."""
@@ -28,6 +28,7 @@ async def check_masters(masters: Masters, restarted: Collection[str] = ()) -> No
     check_answers(masters.asked)
 
 
+@safety_check()
 def check_answers(asked: Sequence[Asked]) -> None:
     """Check that each change took effect once, between its start and its answer, as far as the Queries show.
 

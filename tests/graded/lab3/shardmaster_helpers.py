@@ -39,6 +39,7 @@ from labs.testing import (
     about,
     contrast,
     fixture,
+    safety_check,
 )
 
 MEGABYTE: Final = 1_000_000
@@ -89,6 +90,7 @@ def contrast_groups(came: Collection[int], expected: Collection[int]) -> str:
     return f"{len(came)} groups but not group {gid}, expected {len(expected)} including it"
 
 
+@safety_check()
 def expect_config(what: str, came: Config, expected: Config, hint: str = "") -> None:
     """Like `expect_equal` for two configurations, but the message has only their first difference."""
     if came == expected:
@@ -142,6 +144,7 @@ def changes_nothing(config: Config, change: Change) -> bool:
     return not there or config.shards[change.shard] == change.gid
 
 
+@safety_check()
 def check_shared_out(config: Config, gids: Collection[int]) -> None:
     """Raise `AssertionError` unless the configuration has exactly these groups, with the shards divided evenly.
 
@@ -184,6 +187,7 @@ def fewest_moves(shards: Sequence[int], gids: Collection[int]) -> int:
     return len(shards) - kept[more]
 
 
+@safety_check()
 def check_fewest_moves(before: Config, after: Config) -> None:
     """Raise `AssertionError` unless a Join or Leave has divided the shards evenly, and moved as few as possible."""
     check_shared_out(after, after.groups)
@@ -239,6 +243,7 @@ def explain(before: Config, after: Config) -> Change | None:
     return Move(moved[0], after.shards[moved[0]]) if moved else None
 
 
+@safety_check()
 def _check_step(before: Config, change: Change, after: Config) -> None:
     """Check the newest configuration after a change."""
     what = f"Query(-1) after {said(change)}"
@@ -279,6 +284,7 @@ def _about_step(before: Config, after: Config, asked: Sequence["Asked"]) -> Abst
     return about(servers=clerks, answers=[after, before, *(one.request for one in changes[:2])])
 
 
+@safety_check()
 def check_history(configs: Sequence[Config], asked: Sequence["Asked"] = ()) -> None:
     """Check that configuration 0 is empty, and that each later one follows from the one before by a single change.
 
@@ -852,6 +858,7 @@ class Placed(NamedTuple):
         return f"first shows in configuration {self.after}"
 
 
+@safety_check()
 def check_order(configs: Sequence[Config], asked: Sequence[Asked]) -> None:
     """Check that each request was executed once, at some moment between its start and its answer.
 
