@@ -7,6 +7,7 @@ from signal import SIGHUP, SIGKILL, SIGSEGV, SIGTERM
 
 import psutil
 import pytest
+from toy_lab.messages import Echo
 
 from labs.machine import interruptions
 from labs.machine.blame import MAX_INTERRUPTED_RUNS
@@ -140,6 +141,19 @@ def test_a_failed_safety_check_counts_after_any_delay(bench, sleeps, error, stat
 
     bench.busy = [is_busy]
     assert bench.run(Unlucky(disagrees).test).status == status
+
+
+def test_nothing_excuses_a_limit_that_the_servers_have_exceeded(bench):  # noqa: F811
+    async def sends_too_much(cluster):
+        await cluster.start("adder", "a")
+        cluster.max_replies = 0
+        await loses_its_links(cluster)
+        await cluster.call("a", Echo("x"))
+
+    unlucky = Unlucky(sends_too_much)
+    attempt = bench.run(unlucky.test)
+    assert (attempt.status, unlucky.runs) == ("failed", 1)
+    assert "sent too much" in attempt.failure.message
 
 
 def test_in_grading_a_server_that_always_kills_itself_fails(bench):  # noqa: F811
