@@ -189,7 +189,7 @@ class ForkServerClient:
         if not ready.done():
             await asyncio.wait([ready], timeout=self._import_limit + FORK_SERVER_TIMEOUT)
         if not ready.done():
-            self.close()
+            self.reset()  # the import has its own time limit, so this says nothing about the solution
             ready.exception()  # otherwise, asyncio would report that nobody has looked at this error
             raise self._timeout_error(f"the fork server of {self.package} was not ready in time: {self._output}")
         ready.result()

@@ -1,5 +1,6 @@
 """A test in real processes runs again after a sleep, a pause, a kill from outside or the loss of its files."""
 
+import asyncio
 import os
 import shutil
 import signal
@@ -13,7 +14,7 @@ from labs.machine import interruptions
 from labs.machine.blame import MAX_INTERRUPTED_RUNS
 from labs.runner.retries import REQUIRED_PASSES
 from labs.testing import NotInTime, safety_check
-from tests.processes.test_verdicts import bench, is_not_linearizable  # noqa: F401
+from tests.processes.test_verdicts import bench, is_not_linearizable, passes  # noqa: F401
 
 pytestmark = pytest.mark.slow
 
@@ -93,6 +94,20 @@ def test_one_more_run_decides(bench, mishap, reason):  # noqa: F811
 def test_after_a_sleep_one_more_run_decides_in_grading_too(bench, sleeps, is_grading):  # noqa: F811
     unlucky = Unlucky(sleeps)
     assert (bench.run(unlucky.test, is_grading=is_grading).status, unlucky.runs) == ("passed", 2)
+
+
+def test_a_sleep_during_the_import_does_not_spoil_later_runs(bench, sleeps, monkeypatch):  # noqa: F811
+    real_wait, timeouts = asyncio.wait, [0.0]
+
+    async def wait(futures, timeout):
+        if timeouts:
+            await sleeps(None)
+            timeout = timeouts.pop()
+        return await real_wait(futures, timeout=timeout)
+
+    monkeypatch.setattr(asyncio, "wait", wait)
+    attempt = bench.run(passes)
+    assert (attempt.status, attempt.remark) == ("passed", "a run was repeated, because the machine went to sleep")
 
 
 def test_a_failure_in_the_next_run_counts(bench, sleeps):  # noqa: F811
