@@ -87,6 +87,12 @@ def test_an_import_that_never_ends_is_named(tmp_path, monkeypatch):
     assert "has not ended" in found["counter/roles.py:2"]
 
 
+def test_an_import_that_is_paused_is_not_too_slow(tmp_path, monkeypatch):
+    monkeypatch.setattr(trial_import, "IMPORT_TIMEOUT", 4)
+    pause = "import os\nos.system('kill -STOP $PPID; sleep 4; kill -CONT $PPID')\n"
+    assert warnings_for(tmp_path, {"counter/roles.py": pause + "ROLES = {}\nasync def clerk(host): ..."}) == {}
+
+
 def test_the_import_is_checked_even_if_ruff_does_not_run(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(ruff_check, "_OPTIONS", ["--no-such-option"])
     assert "needs a dictionary ROLES" in warnings_for(tmp_path, {"counter/roles.py": ""})["counter/roles.py:1"]

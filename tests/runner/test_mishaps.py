@@ -127,6 +127,15 @@ def test_the_run_needs_its_python(tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
+def test_a_command_whose_packages_are_removed_says_so_in_one_line(tmp_path):
+    gone = tmp_path / ".venv/bin/python"
+    remove = f"import sys; sys.executable = {str(gone)!r}; sys.modules['click'] = None"
+    done = python("-c", f"{remove}; from labs.__main__ import main; main()")
+    assert done.returncode == EXIT_INCONCLUSIVE
+    assert done.stderr == f"lab: {gone} was removed while the command ran. Try again\n"
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("ending", "times", "builds"),
     [("kill -9 $$", 1, 2), ("echo compile: signal: killed; exit 1", 1, 2), ("kill $$", 9, 3), ("exit 1", 9, 1)],

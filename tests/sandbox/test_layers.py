@@ -47,6 +47,7 @@ from labs.sandbox import (
 from labs.sandbox.limits import Limits, format_size, parse_size
 from labs.sandbox.policy import Sandbox, _without, allowed_environment
 from labs.sandbox.resource_monitor import Usage, find_limit_violation
+from labs.support import awake_clock
 from labs.support.exit_status import BadUsage
 from labs.support.files import remove_tree
 from labs.support.text import printable
@@ -817,6 +818,26 @@ def test_a_layer_that_kills_the_process_counts_as_missing(monkeypatch: pytest.Mo
     monkeypatch.setenv("LAB_RUN", "test")
     with pytest.raises(feature_detection.LayerUnavailable, match="it ended the process"):
         feature_detection._confined(["limits"], [check], feature_detection.ProbeTargets([], tmp_path, 0))
+
+
+def test_no_layer_is_lost_if_its_probe_is_paused(monkeypatch, tmp_path):
+    read_answer = feature_detection._answer
+
+    def check(_):
+        time.sleep(0.1)
+        return "works"
+
+    def answer_and_pause(*arguments):
+        answer = read_answer(*arguments)
+        time.sleep(0.1)
+        return answer
+
+    monkeypatch.setenv("LAB_RUN", "test")
+    monkeypatch.setattr(sys, "stdout", sys.__stdout__)  # the probe prints its answer
+    monkeypatch.setattr(feature_detection, "LAYER_PROBE_TIMEOUT", 0.01)
+    monkeypatch.setattr(feature_detection, "_answer", answer_and_pause)
+    monkeypatch.setattr(awake_clock, "now", lambda: 0.0)  # this clock stands still during a pause
+    assert feature_detection._confined(["limits"], [check], feature_detection.ProbeTargets([], tmp_path, 0)) == "works"
 
 
 def test_a_server_is_measured_again_when_it_has_worked_or_ended(monkeypatch: pytest.MonkeyPatch) -> None:
