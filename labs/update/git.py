@@ -63,6 +63,8 @@ def _may_hold_commits(path: Path) -> bool:
 
 def output(folder: Path, *arguments: str, answers: Collection[int] = ()) -> bytes:
     """Return the output of a git command, which is empty outside of a repository. `answers` is as in `run`."""
+    if not folder.exists():  # a new handout has no commits, even inside a repository
+        return b""
     environment = dict(os.environ)
     if top := _top(folder):
         # Git would skip a damaged `.git`, and answer for a repository further up.

@@ -135,6 +135,10 @@ def test_a_new_handout_does_not_need_the_repository_around_it(student, newer, mo
     assert (student / "course" / CODE).read_text() == "new\n"
 
 
+def test_a_folder_that_does_not_exist_yet_has_nothing_under_git(student):
+    assert git.added_or_committed(student / "course") == set()
+
+
 @pytest.mark.parametrize("above", ["nothing", "an empty .git", "a repository behind a ceiling"])
 def test_a_folder_outside_of_repositories_needs_no_git(student, newer, monkeypatch, above):
     shutil.rmtree(student / ".git")
