@@ -20,6 +20,7 @@ from labs.course import built_in_labs, read_course
 from labs.go import go_submission
 from labs.handout import handout
 from labs.handout.new_lab import new_lab
+from labs.support.run_pruning import RECORDS_FOLDER
 from tests import programs
 from tests.commands import ROOT, forked, planted
 from tests.docs.shells import CODE
@@ -127,8 +128,9 @@ def prepare(project):
     shutil.copytree(ROOT / "tests/graded/lab1/go/start", project / "original/src")
     wrong = planted("lab1_pbservice", "Gets do not ask the backup", project / "wrong")
     starter.new(read_course(""), "lab2", wrong)
-    tests = "pbservice::test_old_primary_serves_no_gets kvpaxos::test_basic"
-    assert not run(project, f"lab test {tests} --world sim --seed 1 -n 0 --submission wrong --out example")
+    failing = "lab test --world sim --seed 1 -n 0 --submission wrong pbservice::test_old_primary_serves_no_gets"
+    assert not run(project, f"{failing} kvpaxos::test_basic --out example")
+    assert "exit status 1" in run(project, failing)  # a run with `--out` leaves no record
 
 
 def failures(project, pages):
@@ -136,6 +138,7 @@ def failures(project, pages):
     mine, latest, seen = project / "mine", project / "runs/latest", set()
     skeletons = shutil.copytree(mine, project.with_name("skeletons"))
     latest.parent.mkdir(exist_ok=True)
+    records_of_example = list((latest.parent / RECORDS_FOLDER).glob("*.json"))
     for page, text in pages.items():
         shutil.rmtree(mine)
         shutil.copytree(skeletons, mine)
@@ -147,6 +150,8 @@ def failures(project, pages):
                 seen.add(key)
                 latest.unlink(missing_ok=True)
                 latest.symlink_to("../example")
+                for record in records_of_example:  # plain `lab debug` opens the newest record
+                    record.touch()
                 if failure := run(project, line):
                     yield f"{page}: {failure}"
 
