@@ -53,6 +53,7 @@ async def is_paused(cluster):
 async def loses_its_folder(cluster):
     await cluster.start("adder", "a")
     shutil.rmtree(cluster.folder)
+    cluster.patience = 0.001  # do not wait for a snapshot, which the server can no longer write
 
 
 async def loses_its_links(cluster):

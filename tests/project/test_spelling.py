@@ -12,6 +12,13 @@ from tests.project.imitation.mac import Mac
 needs_imitation = pytest.mark.skipif(sys.platform != "linux", reason="the imitation of a Mac runs on Linux")
 
 
+def respelt(folder):
+    """Return the name of a folder in another case. For the imitation, that must be a link."""
+    other = folder.with_name(folder.name.swapcase())
+    other.symlink_to(folder.name)
+    return other
+
+
 @pytest.mark.parametrize("typed", ["mine", "link", "link/new/file", "mine/../link", "missing/..", "/dev/null"])
 def test_a_path_with_the_true_spelling_is_unchanged(tmp_path, monkeypatch, typed):
     (tmp_path / "mine").mkdir()
@@ -34,7 +41,7 @@ def test_options_and_courses_get_the_true_spelling(tmp_path):
         from labs.runner.options import FOLDER, NEW_FILE
         print(FOLDER(sys.argv[1]), NEW_FILE(sys.argv[1] + "/new/file"), _find(Path(sys.argv[1])), sep="\n")
     """
-    printed = python("-c", code, mac.respell(desktop), **mac.environment).stdout
+    printed = python("-c", code, respelt(desktop), **mac.environment).stdout
     assert printed.splitlines() == [f"{desktop}", f"{desktop}/new/file", f"{desktop}/course.toml"]
 
 
@@ -45,5 +52,5 @@ def test_an_input_is_not_overwritten_through_another_spelling(tmp_path):
     history.parent.mkdir()
     history.touch()
     mac = Mac(tmp_path / "mac")
-    done = lab("linearizable", history, "--html", mac.respell(history.parent) / history.name, **mac.environment)
+    done = lab("linearizable", history, "--html", respelt(history.parent) / history.name, **mac.environment)
     assert "would overwrite the history itself" in done.stderr
