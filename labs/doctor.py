@@ -97,7 +97,7 @@ def _check(name: str, found: str, ok: bool, if_bad: str) -> MachineCheck:
 
 def _python() -> MachineCheck:
     name = f"{platform.python_implementation()} {platform.python_version()}"
-    return MachineCheck("Python", f"{name} ({sys.executable})", sys.version_info >= (3, 11))
+    return MachineCheck("Python", f"{name} ({sys.executable})", sys.version_info >= (3, 15))
 
 
 def _system() -> MachineCheck:

@@ -17,17 +17,16 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-24.04, macos-15]
-        python: ["3.11", "3.12", "3.13", "3.14", "3.15"]
         dependencies: [newest]
         include:
-          - {os: ubuntu-24.04, python: "3.11", dependencies: oldest}
+          - {os: ubuntu-24.04, dependencies: oldest}
     runs-on: ${{ matrix.os }}
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v7
         with:
-          python-version: ${{ matrix.python }}
+          python-version: "3.15"
       - run: .ci/test-python python ${{ matrix.dependencies }}
       - name: Start as a student does, with the exact versions of requirements.txt
         if: matrix.dependencies == 'newest'
@@ -40,7 +39,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.13"
+          python-version: "3.15"
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26"
@@ -53,10 +52,10 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [scripts, pythons, macos, harness, grading, docs, graded, solutions, go]
+        part: [scripts, newest, macos, harness, grading, docs, graded, solutions, go]
     runs-on: ubuntu-24.04
     container:
-      image: buildpack-deps:bookworm
+      image: python:3.15-bookworm
       options: --privileged --init
     timeout-minutes: 45
     steps:
@@ -64,7 +63,6 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
-      - run: apt-get update -qq && apt-get install -y -qq python3-venv
       - name: Own the checkout, or git refuses to read it
         run: chown -R root .
       - run: .ci/run ${{ matrix.part }}

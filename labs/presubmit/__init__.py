@@ -9,11 +9,9 @@ usual causes.
 * `local_vs_grader`: Runs the start of a few tests as the grader would, and repeats their failures as `lab test` would.
 * `worker`, `worker_protocol`: The process that runs these tests, and its messages.
 * `trial_import`, `import_worker`: Import a solution in Python as the grader would, in another process.
-* `eager_annotations`: Makes that import evaluate annotations, as the oldest Python does.
-* `ruff_check`: Lets ruff check the syntax and names for the oldest Python.
+* `ruff_check`: Lets ruff find undefined names.
 * `import_graph`: Finds the Python code that can run in grading.
-* `python_sandbox_lint`, `python_versions`, `go_sandbox_lint`, `mentioned_files`: Look for the usual causes in the
-  source.
+* `python_sandbox_lint`, `go_sandbox_lint`, `mentioned_files`: Look for the usual causes in the source.
 """
 
 from typing import Final, NamedTuple

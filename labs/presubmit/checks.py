@@ -89,7 +89,7 @@ def check_code(
         found += python_sandbox_lint.differences(code, package, modules)
         with _if_possible("whether the grader can import your code"):
             imports = trial_import.run(course, package, code, harness, modules)
-        with _if_possible("the syntax and names for Python 3.11"):
+        with _if_possible("whether all names are defined"):
             found = _merged(found, ruff_check.problems(code, _imported_files(code, package, imports), imports.names))
     elif command.kit:
         found += go_sandbox_lint.differences(code, installation.find(command.go_chosen_in(is_trusted=True)))

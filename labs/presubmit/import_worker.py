@@ -2,29 +2,28 @@
 
     python -m labs.presubmit.import_worker SETTINGS PACKAGE FOLDER SECONDS
 
-SETTINGS is `SandboxSettings` as JSON, and SECONDS is the time limit for one import. The process also runs the import
-statements inside of functions, because the rehearsal's short tests may not reach them.
+SETTINGS is `SandboxSettings` as JSON, and SECONDS is the time limit for one import. The process also runs the lazy
+imports and those inside of functions, because the rehearsal's short tests may not reach them.
 """
 
 import ast
 import builtins
+import copy
 import os
 import signal
 import sys
 import traceback
-import typing
 from collections.abc import Iterator
 from contextlib import contextmanager
 from importlib import machinery
 from pathlib import Path
-from types import CodeType, ModuleType
+from types import ModuleType, UnionType
 from typing import ClassVar, Final
 
 import msgspec
 
 from common import main as common_main
 from labs.presubmit import Discrepancy
-from labs.presubmit.eager_annotations import Function, compile_eagerly, nodes_inside
 from labs.presubmit.import_graph import SourceModule
 from labs.presubmit.worker_protocol import ImportReport
 from labs.sandbox.confine import SandboxSettings
@@ -34,7 +33,6 @@ from labs.support import awake_clock
 from labs.support.text import printable
 
 _BUILTINS: Final = frozenset(vars(builtins))
-_ANNOTATION_ADVICE: Final = "If an annotation causes this, put all of it in quotes. The grader may have Python 3.11."
 
 
 class TooSlow(BaseException):
@@ -45,9 +43,6 @@ class _Loader(machinery.SourceFileLoader):
     """Loads the solution's own modules, and lists those whose import has succeeded."""
 
     imported: ClassVar[list[tuple[Path, ModuleType]]] = []
-
-    def get_code(self, fullname: str) -> CodeType:
-        return compile_eagerly(ast.parse(self.get_data(self.path), self.path), self.path)
 
     def exec_module(self, module: ModuleType) -> None:
         super().exec_module(module)
@@ -68,7 +63,7 @@ class _Trial:
         with self._attempt():
             common_main.prepare(self._package)
         for file, module in _Loader.imported:  # the list grows
-            for statement in _imports_in_functions(SourceModule(file)):
+            for statement in _deferred_imports(SourceModule(file)):
                 with self._attempt():
                     exec(compile(ast.Module([statement], []), file, "exec"), dict(vars(module)))
         added = vars(builtins).keys() - _BUILTINS
@@ -114,28 +109,29 @@ class _Trial:
         return f"{self._package}/roles.py:1"
 
 
-def _imports_in_functions(module: SourceModule) -> list[ast.stmt]:
-    """Leave out the imports that depend on the code before them: fallbacks, and all if a function uses `sys.path`."""
-    inside = nodes_inside(module.tree, Function) - nodes_inside(module.tree, ast.ExceptHandler)
+def _deferred_imports(module: SourceModule) -> list[ast.stmt]:
+    """Return the imports that do not run with their module: the lazy ones, made eager, and those inside of functions.
+
+    Leave out the imports that depend on the code before them: fallbacks, and all if a function uses `sys.path`.
+    """
+    functions = ast.FunctionDef | ast.AsyncFunctionDef
+    inside = _nodes_inside(module.tree, functions) - _nodes_inside(module.tree, ast.ExceptHandler)
     if any(module.full_name(node) == "sys.path" for node in inside):
         return []
-    return [node for node in module.nodes if node in inside and isinstance(node, ast.Import | ast.ImportFrom)]
+    imports = [node for node in module.nodes if isinstance(node, ast.Import | ast.ImportFrom)]
+    return [copy.replace(node, is_lazy=False) for node in imports if node.is_lazy or node in inside]
+
+
+def _nodes_inside(tree: ast.Module, kind: type | UnionType) -> set[ast.AST]:
+    """Return all nodes of this kind, with everything that they contain."""
+    return {inner for node in ast.walk(tree) if isinstance(node, kind) for inner in ast.walk(node)}
 
 
 def _describe(error: BaseException) -> str:
     reason = error.msg if isinstance(error, SyntaxError) else str(error)
     if isinstance(error, ImportError):
         reason = reason.removesuffix(f" ({error.path})")  # the path of a temporary copy
-    text = f"the grader cannot import this code. {type(error).__name__}: {printable(original_paths(reason))}"
-    if sys.version_info >= (3, 13) and isinstance(error, NameError | TypeError | AttributeError):
-        return f"{text}\n    {_ANNOTATION_ADVICE}"
-    return text
-
-
-def _require_all_type_arguments() -> None:
-    """Refuse `typing.Generator[int]`, as Python does before 3.13. This has no effect if `_defaults` is renamed."""
-    for alias in (typing.Generator, typing.AsyncGenerator):
-        object.__setattr__(alias, "_defaults", ())
+    return f"the grader cannot import this code. {type(error).__name__}: {printable(original_paths(reason))}"
 
 
 def main() -> None:
@@ -148,7 +144,6 @@ def main() -> None:
     os.dup2(discarded, 2)
     os.environ.update(HOME=os.getcwd(), TMPDIR=os.getcwd())
     jail.enter()
-    _require_all_type_arguments()
     report = _Trial(Path(jail.copy_of(folder)), package, float(seconds)).run()
     answers.write(msgspec.json.encode(report))
     os._exit(0)  # do not wait for the solution's threads

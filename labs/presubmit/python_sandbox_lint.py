@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from labs.course.lab_files import imported_names
-from labs.presubmit import SAME_PID_MESSAGE, Discrepancy, python_versions
+from labs.presubmit import SAME_PID_MESSAGE, Discrepancy
 from labs.presubmit.import_graph import GETENV_FUNCTIONS, SourceModule, used_modules
 from labs.sandbox.emulation import (
     CALL_DENIED_MESSAGE,
@@ -35,6 +35,8 @@ _RESTRICTED_CALLS: Final = {
 """How the names of the functions begin that behave differently, by the reason."""
 _WRITING_FUNCTIONS: Final = ("FileHandler", "basicConfig", "os.mkdir", "os.makedirs", "sqlite3.connect", "shelve.open")
 _WRITING_METHODS: Final = ("write_text", "write_bytes", "mkdir", "touch")
+_OPTIONAL_MODULES: Final = frozenset({"tkinter", "turtle", "idlelib"})
+"""Many installations lack these modules. Editors import them by mistake, as in `from turtle import done`."""
 _OWN_FILE: Final = "__file__"
 _MAX_STEPS: Final = 16
 """A path is followed through this many expressions. `path = path / name` would lead on forever."""
@@ -43,11 +45,11 @@ _MAX_STEPS: Final = 16
 def differences(folder: Path, package: str, libraries: Collection[str]) -> Iterator[Discrepancy]:
     """Check the code in `folder` that the servers of a lab import."""
     own = {path.name.partition(".")[0] for path in folder.rglob("*")}  # at any depth, because code may extend sys.path
-    available = {"", *own, *libraries, *sys.stdlib_module_names}
+    available = {"", *own, *libraries, *(sys.stdlib_module_names - _OPTIONAL_MODULES)}
     for module in used_modules(folder, package):
         code = [node for node in module.nodes if isinstance(node, ast.stmt | ast.expr)]
         findings = [(node.lineno, _problem(module, node, available)) for node in code]
-        for line, text in sorted([*findings, *python_versions.problems(module, own)]):
+        for line, text in sorted(findings):
             if text:
                 yield Discrepancy(f"{module.file.relative_to(folder)}:{line}", text)
 
@@ -55,6 +57,8 @@ def differences(folder: Path, package: str, libraries: Collection[str]) -> Itera
 def _problem(module: SourceModule, node: ast.AST, available: Collection[str]) -> str:
     for name in imported_names(node):
         top = name.partition(".")[0]
+        if top in _OPTIONAL_MODULES and top not in available:
+            return f"{top} is an optional part of Python, which the grader may lack."
         if top not in available:
             return f"the grader has no module {top}. It has Python's library, requirements.txt and your archive."
     match node:

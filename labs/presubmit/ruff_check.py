@@ -1,4 +1,4 @@
-"""Let ruff find the syntax and the names that the oldest Python of a grader lacks."""
+"""Let ruff find the undefined names in a solution, even in code that no test has run."""
 
 import ast
 import os
@@ -12,20 +12,17 @@ from typing import Final
 import msgspec
 
 from labs.presubmit import CheckFailed, Discrepancy, last_line
-from labs.presubmit.eager_annotations import never_evaluated
 from labs.presubmit.import_graph import SourceModule
 
-_SYNTAX_ERROR: Final = "invalid-syntax"
 _UNDEFINED: Final = "F821"
 _UNDEFINED_OR_FROM_STAR: Final = "F405"
 _ONLY_FOR_TYPE_CHECKING: Final = "TC004"
 _OPTIONS: Final = (
     *("--isolated", "--ignore-noqa"),  # the student's settings do not change what the grader can run
-    *("--no-cache", "--exit-zero", "--output-format=json", "--target-version=py311"),
+    *("--no-cache", "--exit-zero", "--output-format=json", "--target-version=py315"),
     f"--select={_UNDEFINED},{_UNDEFINED_OR_FROM_STAR},{_ONLY_FOR_TYPE_CHECKING}",
 )
-_NAME_ADVICE: Final = "Import or define it first. If it is in an annotation, you can put that in quotes instead."
-_IN_OLD_PYTHON: Final = " in Python 3.11, which the grader may have" if sys.version_info >= (3, 12) else ""
+_NAME_ADVICE: Final = "Import or define it first."
 
 
 class _Location(msgspec.Struct):
@@ -70,20 +67,19 @@ def _in_file(file: Path, diagnostics: list[_Diagnostic], defined: Collection[str
         line = each.location.row
         name = re.split(r"\W", lines[line - 1][each.location.column - 1 :])[0]
         is_undefined = each.code == _UNDEFINED or (each.code == _UNDEFINED_OR_FROM_STAR and defined is not None)
-        if each.code == _SYNTAX_ERROR:
-            yield line, f"the grader may have Python 3.11, which cannot read this line. {each.message}."
-        elif name in skipped or name not in uses:
+        if name in skipped or name not in uses:
             continue
-        elif each.code == _ONLY_FOR_TYPE_CHECKING:
+        if each.code == _ONLY_FOR_TYPE_CHECKING:
             yield min(uses[name]), f"{name} is imported only for type checking. {_NAME_ADVICE}"
         elif is_undefined and line in uses[name]:
             skipped.add(name)  # one missing import gets one warning
-            yield line, f"{name} is not defined here{_IN_OLD_PYTHON}. {_NAME_ADVICE}"
+            yield line, f"{name} is not defined here. {_NAME_ADVICE}"
 
 
 def _evaluated_names(module: SourceModule) -> dict[str, list[int]]:
     """Return the lines in which a server may look up each name. Ruff also reports names that only type checkers see."""
-    ignored = {node for annotation in never_evaluated(module.tree) for node in ast.walk(annotation)}
+    annotations = [getattr(node, field, None) for node in module.nodes for field in ("annotation", "returns")]
+    ignored = {node for annotation in annotations if annotation for node in ast.walk(annotation)}
     lines: dict[str, list[int]] = {}
     for node in module.nodes:
         if isinstance(node, ast.Name) and node not in ignored:

@@ -5,7 +5,7 @@ import signal
 import sys
 from collections.abc import Coroutine, Iterator
 from contextlib import ExitStack, contextmanager
-from types import FrameType, GeneratorType
+from types import FrameType
 from typing import Any, TypeVar
 
 from common.main import new_event_loop
@@ -45,8 +45,8 @@ def hide_errors_of_abandoned_generators() -> None:
     show = sys.unraisablehook
 
     def show_others(unraisable: "sys.UnraisableHookArgs") -> None:
-        is_hidden = isinstance(unraisable.object, GeneratorType) and isinstance(unraisable.exc_value, Exception)
-        if not is_hidden:
+        is_of_generator = "closing generator" in (unraisable.err_msg or "")  # Python does not pass the generator itself
+        if not (is_of_generator and isinstance(unraisable.exc_value, Exception)):
             show(unraisable)
 
     sys.unraisablehook = show_others

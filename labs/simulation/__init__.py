@@ -19,7 +19,7 @@
 * `memory_report`: The largest collections of a server, for a failure of memory.
 * `lock_holders`: Remembers where each lock was taken.
 * `changed_globals`: Finds variables of modules and classes that several servers would share.
-* `deterministic_asyncio`: Replaces the parts of asyncio that differ between Python versions.
+* `deterministic_asyncio`: Gives `asyncio.as_completed` a fixed order.
 * `server_stdout`: Catches what simulated servers print.
 * `digest`: A checksum of a run, to see whether two runs were the same.
 * `errors`: The reasons why a simulated run had to stop.

@@ -225,9 +225,7 @@ def _replacements() -> Iterator[tuple[Any, str, Any]]:
     yield os, "write", _write(os.write)
     yield os, "getpid", _forbidden(os.getpid, "os.getpid()", USE_NAME)
     for module in (asyncio, asyncio.tasks):
-        yield module, "wait_for", deterministic_asyncio.wait_for
         yield module, "as_completed", deterministic_asyncio.as_completed
-    yield asyncio.Condition, "wait", deterministic_asyncio.wait
     yield asyncio.Lock, "acquire", lock_holders.acquire
     yield warnings, "_warn_unawaited_coroutine", _unawaited(warnings._warn_unawaited_coroutine)  # type: ignore[attr-defined]
 

@@ -60,8 +60,7 @@ def test_setup_does_not_unpack_another_archive_than_nodes(tmp_path):
 def test_setup_installs_python_and_node_only_if_needed(tmp_path, old):
     done = run_setup(tmp_path, old, "sha256sum")
     assert done.stdout.endswith("lab doctor\n"), done.stderr
-    assert "python3.11" not in done.stdout
-    assert ("python3.12-venv" in done.stdout) == ("python3" in old)
+    assert ("python3.15-venv" in done.stdout) == ("python3" in old)
     assert ("/bin/node" in done.stdout) == ("node" in old)
 
 

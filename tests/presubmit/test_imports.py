@@ -1,4 +1,4 @@
-"""`lab pack` names each line that the grader cannot import, whichever Python the student has."""
+"""`lab pack` names each line that the grader cannot import."""
 
 from pathlib import Path
 
@@ -16,17 +16,11 @@ SLIPS = {
     "stray_return": "\nreturn",
     "exits": "import sys\nsys.exit()",
     "late_import": "def rare():\n from . import gone",
-    "silenced": "# ruff: noqa\ndef f(a: Sequence): ...",
-    "own_class": "class A:\n def copy(self) -> A: ...",
-    "later_class": "class A:\n state: State\n class State: ...",
-    "half_quoted": "\ndef f() -> 'View' | None: ...",
-    "function_as_type": "\nhandler: callable[[int], int]",
-    "short_generator": "import typing\ndef f() -> typing.Generator[int]: ...",
-    "for_checkers": "def f():\n def g(a: Path): ...\nimport typing\nif typing.TYPE_CHECKING: from pathlib import Path",
-    "after_star": "from math import *\ndef f(): return frozendict(a=pi)",
-    "alias": "\ntype Key = str",
-    "f_string": 'def f(view):\n return f"{view["primary"]}"',
-    "lazy": "\nlazy import json",
+    "silenced": "# ruff: noqa\ndef f(): return Sequence",
+    "for_checkers": "def f():\n return Path()\nimport typing\nif typing.TYPE_CHECKING: from pathlib import Path",
+    "after_star": "from math import *\ndef f(): return frozenlist([pi])",
+    "field": "import msgspec\nclass A(msgspec.Struct): a: int = Missing",
+    "lazy": "\nlazy from . import gone\ndef f(): return gone",
 }
 """Modules with a mistake in line 2."""
 HARMLESS = {
@@ -34,7 +28,9 @@ HARMLESS = {
     "quoted": "import typing\nif typing.TYPE_CHECKING: from .scratch import A\ndef f(a: 'A', b: list['B']): ...",
     "local": "def f(self):\n a: Missing = 1\n self.b: Missing = a",
     "shadowed_later": "class A:\n def list(self) -> list[int]: ...",
-    "guarded": "import sys\nif sys.version_info >= (3, 15): EMPTY = frozendict()",
+    "guarded": "import sys\nif sys.version_info >= (3, 99): EMPTY = frozenlist()",
+    "own_class": "class A:\n state: State\n class State: ...\n def copy(self, other: Missing) -> A: ...",
+    "new_syntax": "lazy import json\ntype Key = str\nEMPTY = frozendict()\ndef f[T](a: T): return json.dumps(a)",
     "star": "from typing import *\nTs = TypeVarTuple('Ts')\ndef f(*a: *Ts) -> Optional[int]: return cast(int, a)",
     "dynamic": "import builtins\nbuiltins.log = print\nglobals()['OK'] = 1\ndef f(): log(OK)",
     "optional": "def f():\n try: from . import gone\n except ImportError: pass",
@@ -59,11 +55,11 @@ def imported_by_the_clerk(modules: dict[str, str]) -> dict[str, str]:
 
 def test_each_slip_is_named_whatever_the_students_settings_for_ruff(tmp_path, monkeypatch):
     monkeypatch.setenv("RUFF_OUTPUT_FILE", str(tmp_path / "report"))
-    files = imported_by_the_clerk(SLIPS) | {"counter/ruff.toml": "builtins = ['frozendict']"}
+    files = imported_by_the_clerk(SLIPS) | {"counter/ruff.toml": "builtins = ['frozenlist']"}
     assert set(warnings_for(tmp_path, files)) == {f"counter/{name}.py:2" for name in SLIPS}
 
 
-def test_code_that_every_python_can_import_gets_no_warning(tmp_path, capsys):
+def test_code_that_the_grader_can_import_gets_no_warning(tmp_path, capsys):
     files = imported_by_the_clerk(HARMLESS) | {"counter/scratch.py": "undefined()", "counter/notes.py": "to do:"}
     assert warnings_for(tmp_path, files) == {}
     assert capsys.readouterr().out == ""
@@ -77,7 +73,7 @@ def test_a_slip_in_lab_2_is_named_when_lab_3_is_packed(tmp_path):
 
 
 def test_a_misspelt_import_comes_before_the_name_that_it_leaves_undefined(tmp_path):
-    found = warnings_for(tmp_path, {"counter/roles.py": "from common.host import Hots\ndef clerk(host: Host): ..."})
+    found = warnings_for(tmp_path, {"counter/roles.py": "from common.host import Hots\ndef clerk(host): Host.log(host)"})
     assert list(found) == ["counter/roles.py:1", "counter/roles.py:2"]
 
 
@@ -96,4 +92,4 @@ def test_an_import_that_is_paused_is_not_too_slow(tmp_path, monkeypatch):
 def test_the_import_is_checked_even_if_ruff_does_not_run(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(ruff_check, "_OPTIONS", ["--no-such-option"])
     assert "needs a dictionary ROLES" in warnings_for(tmp_path, {"counter/roles.py": ""})["counter/roles.py:1"]
-    assert "Not checked: the syntax and names" in capsys.readouterr().out
+    assert "Not checked: whether all names are defined" in capsys.readouterr().out

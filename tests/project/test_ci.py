@@ -28,7 +28,7 @@ def test_the_workflow_runs_each_part_that_the_script_offers():
     assert refused.returncode == 2
     offered = refused.stderr.partition("no part named 'hrness'. Choose from:")[2].split()
     job = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]["full"]
-    assert job["strategy"]["matrix"]["part"] == offered == ["scripts", "pythons", "macos", *parts.parts()]
+    assert job["strategy"]["matrix"]["part"] == offered == ["scripts", "newest", "macos", *parts.parts()]
 
 
 def test_the_table_adds_up_the_times_of_each_part_and_folder(tmp_path):

@@ -1,7 +1,7 @@
 """The private names of Python and of our dependencies that `labs` and `common` use, for lack of a public way.
 
 A new version may drop such a name, or stop using it. Each test then fails, and its name says what has gone. CI also
-runs this file with the newest Python and dependencies. Add a test here when you use another private name.
+runs this file with the newest dependencies. Add a test here when you use another private name.
 """
 
 import _thread
@@ -19,7 +19,6 @@ import openpyxl
 import pytest
 
 from common.snapshot import failed_tasks
-from labs.simulation import deterministic_asyncio
 
 
 @pytest.fixture
@@ -70,18 +69,6 @@ def test_task_log_destroy_pending_decides_whether_an_abandoned_task_is_reported(
     start(loop, wait_for(loop.create_future()))._log_destroy_pending = is_logged
     gc.collect()
     assert bool(reports) == is_logged
-
-
-def test_condition_waiters_are_woken_by_notify(loop):
-    condition = asyncio.Condition()
-    start(loop, condition.acquire())
-    task = start(loop, deterministic_asyncio.wait(condition))
-    assert not task.done()
-    start(loop, condition.acquire())
-    condition.notify()
-    condition.release()
-    loop.run_until_complete(asyncio.sleep(0))
-    assert task.result()
 
 
 def test_set_running_loop_changes_the_running_loop(loop):

@@ -41,12 +41,12 @@ def test_a_missing_python_is_reported_in_one_line(checkout):
     done = checkout.start()
     assert done.returncode == 2
     assert done.stderr.count("\n") == 1
-    assert "needs Python 3.11 or newer" in done.stderr
+    assert "needs Python 3.15 or newer" in done.stderr
 
 
 def test_an_old_python_is_not_used(checkout):
     add_python(checkout, "python3", version_is_new=False, has_venv=True)
-    assert "needs Python 3.11 or newer" in checkout.start().stderr
+    assert "needs Python 3.15 or newer" in checkout.start().stderr
 
 
 def test_a_python_without_venv_is_reported(checkout):
@@ -70,12 +70,12 @@ def test_an_update_of_a_handout_needs_no_pip(checkout):
     assert checkout.start("update").stdout == "python3 sets up\n"
 
 
-def test_the_first_suitable_python_is_used(checkout):
-    add_python(checkout, "python3", version_is_new=False, has_venv=True)
-    add_python(checkout, "python3.13", version_is_new=True, has_venv=False)
-    add_python(checkout, "python3.12", version_is_new=True, has_venv=True)
+@pytest.mark.parametrize("is_new", [False, True], ids=["too old", "without venv"])
+def test_the_first_suitable_python_is_used(checkout, is_new):
+    add_python(checkout, "python3", version_is_new=is_new, has_venv=not is_new)
+    add_python(checkout, "python3.15", version_is_new=True, has_venv=True)
     done = checkout.start()
-    assert (done.returncode, done.stdout) == (7, "python3.12 sets up\n")
+    assert (done.returncode, done.stdout) == (7, "python3.15 sets up\n")
 
 
 def test_an_up_to_date_venv_is_used_without_setup(checkout):
@@ -93,7 +93,7 @@ def test_an_up_to_date_venv_is_used_without_setup(checkout):
     assert "needs Python" in checkout.start().stderr  # the changed file makes the script repeat the setup
 
 
-@pytest.mark.parametrize("name", ["python3.14", "python3.15", "python"])
+@pytest.mark.parametrize("name", ["python3.15", "python"])
 def test_a_python_with_another_name_is_found(checkout, name):
     add_python(checkout, name, version_is_new=True, has_venv=True)
     assert checkout.start().stdout == f"{name} sets up\n"
@@ -101,9 +101,9 @@ def test_a_python_with_another_name_is_found(checkout, name):
 
 def test_the_python_of_a_mac_without_developer_tools_is_skipped(checkout):
     checkout.add_script("python3", "echo 'xcode-select: note: No developer tools were found' >&2; exit 1")
-    add_python(checkout, "python3.12", version_is_new=True, has_venv=True)
+    add_python(checkout, "python3.15", version_is_new=True, has_venv=True)
     done = checkout.start()
-    assert (done.stdout, done.stderr) == ("python3.12 sets up\n", "")
+    assert (done.stdout, done.stderr) == ("python3.15 sets up\n", "")
 
 
 def test_the_path_of_the_checkout_comes_from_the_system_and_not_from_the_shell(checkout):

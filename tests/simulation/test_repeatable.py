@@ -1,7 +1,4 @@
-"""Check that a seed always leads to the same run, also in another process.
-
-Every version of Python must give the same saved digests. `.ci/other-pythons` checks that.
-"""
+"""Check that a seed always leads to the same run, also in another process."""
 
 import json
 import os

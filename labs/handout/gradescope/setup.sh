@@ -7,18 +7,18 @@ root=${AUTOGRADER_ROOT:-/autograder}
 
 apt-get update
 apt-get install -y python3 python3-venv ca-certificates curl build-essential cmake
-# Ubuntu 22.04 has Python 3.10, and its package python3.11 is only a release candidate.
-if ! python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))'; then
+# The harness needs Python 3.15 or newer. Ubuntu's package is older.
+if ! python3 -c 'import sys; sys.exit(sys.version_info < (3, 15))'; then
     apt-get install -y software-properties-common gnupg
     add-apt-repository -y ppa:deadsnakes/ppa
-    apt-get install -y python3.12 python3.12-venv
+    apt-get install -y python3.15 python3.15-venv
 fi
-# Submissions in JavaScript need Node 20 or newer. Ubuntu's package is older.
-if ! node -e 'process.exit(parseInt(process.versions.node) >= 20 ? 0 : 1)' 2>/dev/null; then
-    version=v22.20.0
+# Submissions in JavaScript need Node 26 or newer. Ubuntu's package is older.
+if ! node -e 'process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)' 2>/dev/null; then
+    version=v26.15.1
     case $(uname -m) in # the sums are in SHASUMS256.txt, next to the archives
-    aarch64) name=node-$version-linux-arm64 sum=4181609e03dcb9880e7e5bf956061ecc0503c77a480c6631d868cb1f65a2c7dd ;;
-    *) name=node-$version-linux-x64 sum=eeaccb0378b79406f2208e8b37a62479c70595e20be6b659125eb77dd1ab2a29 ;;
+    aarch64) name=node-$version-linux-arm64 sum=445cbe20f8dd106dabd470c81bcb0f7758684dac81dc2b68dffcb8af6de927b5 ;;
+    *) name=node-$version-linux-x64 sum=1866b4e5a0116e006cdffd40c32980429760613406df18fa5e8900efd0a662cd ;;
     esac
     curl -fsSL --retry 3 -o "$root/node.tar.gz" "https://nodejs.org/dist/$version/$name.tar.gz"
     echo "$sum  $root/node.tar.gz" | sha256sum -c -

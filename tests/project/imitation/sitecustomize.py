@@ -48,8 +48,7 @@ OUR_PACKAGES = ("labs", "common", "tests", "__main__")
 MISSING_NAMES = {
     fcntl: "F_GETPIPE_SZ F_SETPIPE_SZ",
     os: "O_DIRECT O_PATH O_TMPFILE eventfd fdatasync getresgid getresuid getxattr listxattr memfd_create pipe2"
-    " posix_fadvise posix_fallocate sched_getaffinity sched_setaffinity sched_setscheduler setresgid setresuid"
-    + (" waitid" if sys.version_info < (3, 13) else ""),
+    " posix_fadvise posix_fallocate sched_getaffinity sched_setaffinity sched_setscheduler setresgid setresuid",
     resource: "RUSAGE_THREAD prlimit",
     select: "epoll",
     signal: "pidfd_send_signal sigtimedwait sigwaitinfo",

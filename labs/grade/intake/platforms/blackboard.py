@@ -8,7 +8,7 @@ Each attempt also has a receipt, whose name ends with the time and `.txt`.
 import re
 from collections.abc import Iterator, Sequence
 from datetime import datetime
-from os.path import commonprefix
+from itertools import takewhile
 from typing import Final
 
 from labs.grade.intake.platforms.download_format import DownloadFormat, DownloadPart, FileReader, full_matches
@@ -36,8 +36,9 @@ def read(names: Sequence[str], _content: FileReader) -> Iterator[DownloadPart]:
     each possible username becomes an alias, the longest first: `a_lee`, then `lee`.
     """
     matches = full_matches(_NAME, names)
-    beginning = commonprefix([match["head"] for match in matches])  # noqa: RUF071 (no paths)
-    title_words = max(1, beginning.count("_"))
+    columns = zip(*(match["head"].split("_")[:-1] for match in matches), strict=False)
+    common_words = list(takewhile(lambda column: len(set(column)) == 1, columns))
+    title_words = max(1, len(common_words))
     for match in matches:
         words = match["head"].split("_")
         users = tuple("_".join(words[start:]) for start in range(1, title_words + 1))
