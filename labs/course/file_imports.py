@@ -5,6 +5,8 @@ import itertools
 import sys
 from functools import cache
 from importlib import import_module
+from importlib.machinery import ModuleSpec, SourceFileLoader
+from importlib.util import module_from_spec
 from pathlib import Path
 from types import ModuleType
 
@@ -20,8 +22,7 @@ def load_tests(file: Path) -> ModuleType:
     No other file runs. Pytest would also run each `__init__.py` in the folders above, which a student may have written.
     """
     helper_imports.FINDER.allow_beside(file)
-    module = ModuleType(f"graded_{next(_numbers)}_{file.stem}")
-    module.__file__ = str(file)
+    module = _empty_module(f"graded_{next(_numbers)}_{file.stem}", file)
     vars(module)[assertion_rewriting.EXPLAIN_NAME] = assertion_rewriting.explain
     source = file.read_bytes()
     program = assertion_rewriting.rewrite(ast.parse(source, file)) if b"assert" in source else source
@@ -36,8 +37,14 @@ def load_module(module: Path | str, importable: bool = False) -> ModuleType:
     """Import a module by its name or file, once. If `importable`, other code can then import the file `x.py` as `x`."""
     if isinstance(module, str):
         return import_module(module)
-    loaded = ModuleType(module.stem if importable else f"lab_{next(_numbers)}_{module.stem}")
-    loaded.__file__ = str(module)
+    loaded = _empty_module(module.stem if importable else f"lab_{next(_numbers)}_{module.stem}", module)
     sys.modules[loaded.__name__] = loaded
     exec(compile(module.read_bytes(), module, "exec"), vars(loaded))
     return loaded
+
+
+def _empty_module(name: str, file: Path) -> ModuleType:
+    """Make the module for a file, without running it. It needs a loader, or Python warns when it shows a traceback."""
+    module = module_from_spec(ModuleSpec(name, SourceFileLoader(name, str(file))))
+    module.__file__ = str(file)
+    return module
