@@ -118,7 +118,7 @@ def why_not(type_: Any) -> str:
 
 
 @cache
-def _decoder(type_: Any) -> "msgspec.msgpack.Decoder[Any]":
+def _decoder(type_: Any) -> msgspec.msgpack.Decoder[Any]:
     return msgspec.msgpack.Decoder(type_)
 
 
@@ -126,7 +126,7 @@ def fits(value: Any, type_: Any) -> bool:
     """Whether a value can be sent, and decoded as this type."""
     try:
         _decoder(type_).decode(msgspec.msgpack.encode(value))
-    except (TypeError, ValueError, OverflowError, RecursionError, msgspec.MsgspecError):
+    except TypeError, ValueError, OverflowError, RecursionError, msgspec.MsgspecError:
         return False
     return True
 
@@ -158,7 +158,7 @@ def with_names(error: Exception, data: bytes | msgspec.Raw, type_: Any) -> str:
         return text
     try:
         first, *_ = msgspec.msgpack.decode(data, type=list[msgspec.Raw])
-    except (msgspec.MsgspecError, RecursionError):
+    except msgspec.MsgspecError, RecursionError:
         return text
     for message in filter(is_message, parts(type_)):
         tag = message.__struct_config__.tag

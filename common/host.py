@@ -64,7 +64,7 @@ class Host(Protocol):
     async def sleep(self, seconds: float) -> None:
         """Sleep for `seconds`."""
 
-    def spawn(self, coroutine: Coroutine[Any, Any, None], name: str = "") -> "asyncio.Task[None]":
+    def spawn(self, coroutine: Coroutine[Any, Any, None], name: str = "") -> asyncio.Task[None]:
         """Run a coroutine in the background. If it raises an exception, this server stops, with a traceback."""
 
     async def serve(self, handlers: Handlers) -> None:

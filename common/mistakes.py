@@ -96,7 +96,7 @@ def why_blocked(frame: FrameType) -> str:
 def _begins_loop_with_await(frame: FrameType) -> bool:
     try:
         module = ast.parse("".join(linecache.getlines(frame.f_code.co_filename)))
-    except (SyntaxError, ValueError, RecursionError):  # the file has changed, or the stack is nearly full
+    except SyntaxError, ValueError, RecursionError:  # the file has changed, or the stack is nearly full
         return False
     for loop in ast.walk(module):
         if isinstance(loop, ast.While) and loop.lineno == frame.f_lineno:
@@ -280,7 +280,7 @@ def noticed(received: Callable[[], int], stop: Callable[[BaseException], None]) 
         _set_timers(BEAT_EVERY + LOOK_EVERY)
         loop.call_later(BEAT_EVERY, beat)
 
-    def unraisable(thrown: "sys.UnraisableHookArgs") -> None:
+    def unraisable(thrown: sys.UnraisableHookArgs) -> None:
         if isinstance(thrown.exc_value, RuntimeWarning):
             what, _, origin = str(thrown.exc_value).partition("\nCoroutine created at (most recent call last)\n")
             text = f"{what}: is an await missing?"

@@ -72,7 +72,7 @@ def is_asleep(pid: int) -> bool:
         return bool(status == psutil.STATUS_SLEEPING)
     try:
         state = subprocess.check_output(["/bin/ps", "-o", "state=", "-p", str(pid)], stderr=subprocess.DEVNULL)
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return True
     return state.strip().startswith((b"S", b"I"))  # after 20 s of sleep, a process is "idle"
 

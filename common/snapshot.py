@@ -46,7 +46,7 @@ class CodeLine(NamedTuple):
         return f"{self.file}:{self.line} in {self.function}" + (f": {self.text}" if self.text else "")
 
     @classmethod
-    def of(cls, frame: FrameType) -> "CodeLine":
+    def of(cls, frame: FrameType) -> CodeLine:
         """Return the current line of a frame, with its text."""
         code = frame.f_code
         return cls(code.co_filename, frame.f_lineno or code.co_firstlineno, code.co_name).read()
@@ -55,7 +55,7 @@ class CodeLine(NamedTuple):
         """Like `str`, but with only the last folder of the path."""
         return str(self._replace(file="/".join(self.file.split("/")[-2:])))
 
-    def read(self) -> "CodeLine":
+    def read(self) -> CodeLine:
         """Return the same place with the text of the line. Do this only in a process that may read the file."""
         return self._replace(text=linecache.getline(self.file, self.line).strip())
 
@@ -110,7 +110,7 @@ class Snapshot(msgspec.Struct):
     """Whether the server has not begun to serve. The harness fills this in."""
 
 
-def failed_tasks(objects: Iterable[Any]) -> "list[tuple[Any, str]]":
+def failed_tasks(objects: Iterable[Any]) -> list[tuple[Any, str]]:
     """Return the tasks among these objects whose exception nobody has asked for, each with its traceback.
 
     Asyncio reports such an exception only when the task is deleted, so never if the server keeps the task. It is no
@@ -154,7 +154,7 @@ def awaiting_frames(coroutine: Any) -> Iterator[FrameType]:
         )
 
 
-def places_of(tasks: Iterable["asyncio.Task[Any]"]) -> list[Task]:
+def places_of(tasks: Iterable[asyncio.Task[Any]]) -> list[Task]:
     """Describe these tasks, and where each of them waits."""
     return [Task(task.get_name(), await_chain(task.get_coro()), is_main=task.get_name() == MAIN_TASK) for task in tasks]
 

@@ -46,7 +46,7 @@ class TaskBugs:
         self._log = log
         self._logged: set[type] = set()
 
-    def task_ended(self, task: "asyncio.Future[Any]") -> None:
+    def task_ended(self, task: asyncio.Future[Any]) -> None:
         """Look at a task that is done."""
         error = task._exception  # after `Task.exception()`, asyncio would no longer report a task that nothing awaits
         if error is None or type(error) not in _BUGS or type(error) in self._logged:
@@ -57,7 +57,7 @@ class TaskBugs:
         place = _own_line(error)
         self._log(f"{PREFIX}{summary}{SEPARATOR}{place.short()}" if place else f"{PREFIX}{summary}")
 
-    def create_task(self, loop: asyncio.AbstractEventLoop, coroutine: Any, **options: Any) -> "asyncio.Task[Any]":
+    def create_task(self, loop: asyncio.AbstractEventLoop, coroutine: Any, **options: Any) -> asyncio.Task[Any]:
         """Create a task and watch it. This is the task factory of a real process."""
         task = asyncio.Task(coroutine, loop=loop, **options)
         task.add_done_callback(self.task_ended)

@@ -193,7 +193,7 @@ class Client(Channel):
         if self.closed:
             self.abort()
 
-    def ask(self, request: Request[R], timeout: float = CALL_TIMEOUT) -> "asyncio.Future[R]":
+    def ask(self, request: Request[R], timeout: float = CALL_TIMEOUT) -> asyncio.Future[R]:
         """Send a request and return a future of its reply.
 
         Raises the same exceptions as `Host.call`, either at once or through the future.
@@ -287,7 +287,7 @@ class Client(Channel):
 class Served(Channel):
     """The server's end of a connection."""
 
-    def __init__(self, host: "TcpHost", handlers: Handlers, methods: Methods) -> None:
+    def __init__(self, host: TcpHost, handlers: Handlers, methods: Methods) -> None:
         super().__init__()
         self._host = host
         self._handlers = handlers
@@ -364,12 +364,12 @@ class Served(Channel):
         except BadRequest as error:
             self._one_less()
             self._refuse(msgid, error)
-        except (asyncio.CancelledError, GeneratorExit, SystemExit):
+        except asyncio.CancelledError, GeneratorExit, SystemExit:
             raise
         except BaseException as error:
             self._host.crash(error)
 
-    def _finish(self, msgid: int | None, method: type[Request[Any]], outcome: "asyncio.Future[Any]") -> None:
+    def _finish(self, msgid: int | None, method: type[Request[Any]], outcome: asyncio.Future[Any]) -> None:
         if outcome.cancelled():
             return  # this process is ending
         self._one_less()
@@ -461,14 +461,14 @@ class TcpHost:
         """Sleep for `seconds`."""
         await asyncio.sleep(seconds)
 
-    def spawn(self, coroutine: Coroutine[Any, Any, None], name: str = "") -> "asyncio.Task[None]":
+    def spawn(self, coroutine: Coroutine[Any, Any, None], name: str = "") -> asyncio.Task[None]:
         """Run a coroutine in the background. If it raises an exception, the process stops, with a traceback."""
         task = asyncio.Task(coroutine, loop=self._loop, name=name or getattr(coroutine, "__qualname__", ""))
         self.tasks.add(task)
         task.add_done_callback(self._ended)
         return task
 
-    def _ended(self, task: "asyncio.Task[None]") -> None:
+    def _ended(self, task: asyncio.Task[None]) -> None:
         self.tasks.discard(task)
         if not task.cancelled() and (error := task.exception()) is not None:
             self.crash(error)  # a bug in the server

@@ -293,7 +293,7 @@ def decode_single(data: bytes) -> RequestFrame | ResponseFrame | None:
     """Return the frame if these bytes are exactly one request or response, otherwise None."""
     try:
         frame = _usual_frame.decode(data)
-    except (msgspec.DecodeError, RecursionError, ValueError):
+    except msgspec.DecodeError, RecursionError, ValueError:
         return None
     return frame if frame.msgid is not None else None
 

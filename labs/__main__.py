@@ -64,7 +64,7 @@ def _reached_limit(error: BaseException) -> str:
         from labs.machine import machine_limits
 
         return machine_limits.explain(error)
-    except (ImportError, MemoryError, OSError):  # a very low limit leaves no room even for this
+    except ImportError, MemoryError, OSError:  # a very low limit leaves no room even for this
         return soft_limits.lowest_message()
 
 
@@ -101,7 +101,7 @@ def is_interruption(error: BaseException | None) -> bool:
     return error is not None
 
 
-def _unraisable(thrown: "sys.UnraisableHookArgs") -> None:
+def _unraisable(thrown: sys.UnraisableHookArgs) -> None:
     """Handle an exception that Python cannot pass on, for example because a destructor has raised it.
 
     Python only prints such an exception, and goes on. So that a Ctrl-C is not lost, send its signal again shortly.

@@ -51,7 +51,7 @@ def fallback(old: str, modules: str) -> Callable[[str], object]:
 class OldModules:
     """A finder and loader for `sys.meta_path`. It fills an old module with the content of the current ones."""
 
-    def find_spec(self, fullname: str, path: object = None, target: object = None) -> "ModuleSpec | None":
+    def find_spec(self, fullname: str, path: object = None, target: object = None) -> ModuleSpec | None:
         if fullname not in MOVED_MODULES:
             return None
         # mypy expects a subclass of `importlib.abc.Loader` here. But then every process would have to import the large

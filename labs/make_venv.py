@@ -156,7 +156,7 @@ def _works(folder: Path) -> bool:
     command = [str(folder / "bin" / "python"), "-Ic", "import sys; print(sys.version)"]
     try:
         version = subprocess.check_output(command, stderr=subprocess.DEVNULL, text=True)
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return False
     has_files = (folder / "pyvenv.cfg").exists() and (folder / "bin" / "lab").exists()
     return version == f"{sys.version}\n" and has_files and site_packages(folder).is_dir()

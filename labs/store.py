@@ -8,15 +8,13 @@ from collections.abc import Coroutine
 from pathlib import Path
 from threading import Thread
 from types import TracebackType
-from typing import Any, Final, Self, TypeVar
+from typing import Any, Final, Self
 
 from common.host import Handlers
 from common.protocol import Append, Get, Put
 from common.tcp import TcpHost
 from labs.live.data_folder import CLIENTS, NET, read_description
 from labs.support import shell_words
-
-R = TypeVar("R")
 
 TIMEOUT: Final = 30.0
 """Seconds to wait for an answer, unless the program chooses another time."""
@@ -81,7 +79,7 @@ class Store:
         handler = self._host.handlers[type(request)]
         return self._wait(handler(request))
 
-    def _wait(self, work: Coroutine[Any, Any, R]) -> R:
+    def _wait[R](self, work: Coroutine[Any, Any, R]) -> R:
         """Run a coroutine in the client's thread, and return its result."""
         try:
             return asyncio.run_coroutine_threadsafe(work, self._loop).result(self.timeout)

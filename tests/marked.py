@@ -15,7 +15,7 @@ def marked(mark: str) -> list[psutil.Process]:
         try:
             if process.environ().get(MARK) == mark and process.status() != psutil.STATUS_ZOMBIE:
                 found.append(process)
-        except (psutil.Error, OSError):
+        except psutil.Error, OSError:
             continue
     return found
 

@@ -46,7 +46,7 @@ async def restart_all(service: Service) -> None:
         await service.cluster.restart(name)
 
 
-async def unconfirmed_append(service: Service, ck: Clerk, value: str) -> "asyncio.Task[None]":
+async def unconfirmed_append(service: Service, ck: Clerk, value: str) -> asyncio.Task[None]:
     """Let kv-0 and kv-1 execute an Append to "k", but lose the replies. Then cut the clerk off, and return its task."""
     cluster, reader = service.cluster, await service.clerk("ck-reader", 0, 1)
     for name in service.servers:

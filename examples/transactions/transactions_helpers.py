@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from itertools import permutations
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 from weakref import WeakKeyDictionary
 
 from shardkv_helpers import Service, about_config, owners
@@ -29,9 +29,8 @@ A_MOMENT: Final = 0.4
 LETTERS: Final = "ABCDEFGHIJ", "KLMNOPQRST", "abcdefghij"
 """The keys to choose from for the groups A, B and C. Each row has one key of each shard."""
 
-T = TypeVar("T")
 
-_subjects: "WeakKeyDictionary[asyncio.Task[Any], tuple[str, str]]" = WeakKeyDictionary()
+_subjects: WeakKeyDictionary[asyncio.Task[Any], tuple[str, str]] = WeakKeyDictionary()
 """For each task, the clerk and the first key of its latest transaction."""
 
 
@@ -43,11 +42,11 @@ def _about_transaction(ck: Clerk, key: str) -> AbstractContextManager[None]:
 
 
 @contextmanager
-def _about_task(task: "asyncio.Task[Any]") -> Iterator[None]:
+def _about_task(task: asyncio.Task[Any]) -> Iterator[None]:
     """Like `about`, for the transaction that a task has begun by the time of the failure."""
     try:
         yield
-    except (AssertionError, NotInTime):
+    except AssertionError, NotInTime:
         clerk, key = _subjects.get(task, ("", ""))
         with about(asked=clerk, key=key):
             raise
@@ -56,11 +55,11 @@ def _about_task(task: "asyncio.Task[Any]") -> Iterator[None]:
 class WaitingForTransactions(Waiting):
     """Waits whose failures are about the task's transaction. The harness does not know it, because it uses `peek`."""
 
-    async def finish(self, task: "asyncio.Task[T]", what: str, within: float | None = None) -> T:
+    async def finish[T](self, task: asyncio.Task[T], what: str, within: float | None = None) -> T:
         with _about_task(task):
             return await super().finish(task, what, within)
 
-    async def unanswered(self, task: "asyncio.Task[Any]", what: str, hint: str, within: float = A_WHILE) -> None:
+    async def unanswered(self, task: asyncio.Task[Any], what: str, hint: str, within: float = A_WHILE) -> None:
         with _about_task(task):
             await super().unanswered(task, what, hint, within)
 
@@ -152,11 +151,11 @@ class Store(WaitingForTransactions, Service):
                 f"MultiGet of {list(keys)} by {self.ck.name} gave {shown(values)}, expected {expected} in any order"
             )
 
-    async def begin_swap(self, first: str, second: str) -> "asyncio.Task[None]":
+    async def begin_swap(self, first: str, second: str) -> asyncio.Task[None]:
         """Start the clerk `swapper`, and let it begin a Swap."""
         return self.cluster.spawn(swap(await self.clerk("swapper"), first, second))
 
-    async def abandon(self, swapping: "asyncio.Task[None]") -> None:
+    async def abandon(self, swapping: asyncio.Task[None]) -> None:
         """Kill the clerk of `begin_swap`."""
         self.cluster.cancel(swapping)
         await self.cluster.kill("swapper")

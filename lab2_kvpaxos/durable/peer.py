@@ -114,7 +114,7 @@ class DurablePeer(Peer):
         This peer may have counted votes and promises that were lost with such a disk. So this peer needs another
         ballot.
         """
-        newest = [*map(max, disks, self.disks)]
+        newest = [*map(max, disks, self.disks, strict=True)]
         if newest != self.disks:
             self.disks = newest
             self.change_ballot(NO_BALLOT)

@@ -63,6 +63,6 @@ def _made_from(command: SubmissionCommand, copy: source_copy.SourceFiles) -> set
         copy.write(source)
         try:
             code = build_submission(command._replace(folder=source), Path(scratch, "builds")).folder
-        except (BuildFailed, NotBuilt):
+        except BuildFailed, NotBuilt:
             return None
         return {path.relative_to(code) for path in code.rglob("*")}

@@ -8,15 +8,13 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from multiprocessing import get_context
 from multiprocessing.connection import Connection
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from common import platforms
 from labs.processes import process_control
 from labs.support import awake_clock
 from labs.support.exit_status import BadUsage
 from labs.support.text import printable_line, truncate_middle
-
-T = TypeVar("T")
 
 MAX_CPU_SECONDS: Final = 30
 """The limit on the CPU time of the process."""
@@ -47,7 +45,7 @@ def is_machine_error(error: Exception) -> bool:
     return isinstance(error, OSError) and error.errno in MACHINE_ERRORS
 
 
-def run_with_limits(work: Callable[..., T], *arguments: object) -> T:
+def run_with_limits[T](work: Callable[..., T], *arguments: object) -> T:
     """Return the result of `work(*arguments)`.
 
     If it fails or exceeds a limit, raise `SubmissionRefused` with the reason. If the submission is not to blame, raise

@@ -40,7 +40,7 @@ def has_archive(name: str, content: IO[bytes]) -> bool:
         return not _DOCUMENT_NAME.search(name) and not head.startswith(_DOCUMENT_MEMBERS, _ZIP_NAME_OFFSET)
     try:
         return _tar_header(head, content).startswith(_TAR_SIGNATURE, _TAR_SIGNATURE_OFFSET)
-    except (OSError, zlib.error, lzma.LZMAError):
+    except OSError, zlib.error, lzma.LZMAError:
         return False
 
 

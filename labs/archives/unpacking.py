@@ -116,7 +116,7 @@ def has_archive_content(item: FileEntry) -> bool:
             return False
         with content:
             return signatures.has_archive(item.name, content)
-    except (OSError, zipfile.BadZipFile, zlib.error, NotImplementedError):  # unpacking reports a damaged file
+    except OSError, zipfile.BadZipFile, zlib.error, NotImplementedError:  # unpacking reports a damaged file
         return False
 
 
@@ -189,7 +189,7 @@ def _binary_files(tree: Path) -> list[str]:
 
 
 def _take_labs(
-    course: Course, tree: "_TreeBuilder", only: tuple[str, ...], target: Path, graded: Collection[str]
+    course: Course, tree: _TreeBuilder, only: tuple[str, ...], target: Path, graded: Collection[str]
 ) -> Unpacked:
     """Move the labs of an unpacked submission to `target`, and discard the rest."""
     claim = _take_claim(course, tree.folder)

@@ -46,7 +46,7 @@ class Build:
     """The Go to use, if the command is `go`."""
 
     @classmethod
-    def of(cls, command: SubmissionCommand, race: bool = False, is_trusted: bool = False) -> "Build":
+    def of(cls, command: SubmissionCommand, race: bool = False, is_trusted: bool = False) -> Build:
         """Return the build of a submission. Raises `BuildFailed` and `NotBuilt`.
 
         `race` turns on Go's race detector. Only a trusted submission may choose its Go.

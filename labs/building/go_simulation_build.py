@@ -121,7 +121,7 @@ def build_for_simulation(
     build = replace(usual, words=words, environment=_ENVIRONMENT, copy=copy, announcement="Building for the simulation")
     try:
         folder = ensure_built(build, builds, announce)
-    except (BuildFailed, NotBuilt):
+    except BuildFailed, NotBuilt:
         # The hooks have moved the columns. A build without them raises the same errors at their true places.
         ensure_built(replace(build, copy=_copy(files, tools.library)), builds, ignore_progress)
         raise
@@ -173,7 +173,7 @@ def _check(helper: Path) -> None:
         first = _run(helper, ["check"], seed=1)
         again = _run(helper, ["check"], seed=1)
         other = _run(helper, ["check"], seed=2)
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         raise stdlib_overlay.PatchFailed("a small test program does not run") from None
     if first != again or first == other:
         raise stdlib_overlay.PatchFailed("the seed does not decide how a small test program runs")

@@ -114,7 +114,7 @@ def _run(build: Build, code: Path, announce: ProgressCallback) -> None:
         build.check(code, status, log.read().decode(errors="replace"))
 
 
-def _wait(shell: "subprocess.Popen[bytes]", log: IO[bytes], announce: ProgressCallback) -> int:
+def _wait(shell: subprocess.Popen[bytes], log: IO[bytes], announce: ProgressCallback) -> int:
     """Wait for a build, and return its exit status. If the wait is interrupted, kill the build.
 
     Meanwhile, announce the progress: `go build -v` writes a line into the log for each package that it compiles.

@@ -62,7 +62,7 @@ class SourceFiles:
         """The folders that have nothing in them."""
         return set(self.folders) - {name.parent for name in (*self.files, *self.folders)}
 
-    def without(self, paths: set[Path]) -> "SourceFiles":
+    def without(self, paths: set[Path]) -> SourceFiles:
         """Return a copy that lacks these files and folders."""
         files = {name: file for name, file in self.files.items() if paths.isdisjoint((name, *name.parents))}
         folders = [name for name in self.folders if paths.isdisjoint((name, *name.parents))]

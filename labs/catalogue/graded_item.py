@@ -142,7 +142,7 @@ class GradedItem:
         """Whether `word` is the name of the test's function or its title, in upper or lower case."""
         return word.lower() in map(str.lower, self.own_names)
 
-    def for_episode(self, episode: str | None) -> "GradedItem":
+    def for_episode(self, episode: str | None) -> GradedItem:
         """Return a copy of this test that runs only `episode`. Without an episode, return the test unchanged.
 
         Raises `BadUsage` if the test cannot have this episode.

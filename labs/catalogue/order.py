@@ -9,7 +9,7 @@ import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import islice
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 
@@ -17,8 +17,6 @@ from labs.catalogue.graded_item import GradedItem
 from labs.cluster.grading import GradingInfo
 from labs.course import Course
 from labs.support import input_size_limit
-
-T = TypeVar("T")
 
 ORDER_FILE: Final = "order.toml"
 """An optional file beside a lab's manifest. `lab mistakes --order` writes it."""
@@ -52,7 +50,7 @@ def ranks(course: Course, items: Iterable[GradedItem]) -> dict[str, int]:
     return {item.id: rank for rank, item in enumerate(in_learning_order(course, items))}
 
 
-def quick_first(course: Course, tests: Mapping[T, GradedItem]) -> list[T]:
+def quick_first[T](course: Course, tests: Mapping[T, GradedItem]) -> list[T]:
     """Order tests for a search: lab by lab, as in each lab's `order.toml`.
 
     Tests that the file does not list come first, except for long tests and sweeps.
@@ -72,11 +70,11 @@ def quick_first(course: Course, tests: Mapping[T, GradedItem]) -> list[T]:
 def _listed(file: Path) -> list[str]:
     try:
         return msgspec.toml.decode(input_size_limit.read(file), type=_OrderFile).tests
-    except (OSError, ValueError, msgspec.DecodeError):  # the tests can run in any order
+    except OSError, ValueError, msgspec.DecodeError:  # the tests can run in any order
         return []
 
 
-def essential_first_shares(
+def essential_first_shares[T](
     tests: Sequence[T], grade_of: Callable[[T], GradingInfo | None], workers: int
 ) -> list[list[T]]:
     """Divide tests among workers. Each share begins with essential tests, and then long ones.
@@ -96,7 +94,7 @@ def essential_first_shares(
     return long_first_shares(sorted(tests, key=lambda test: not is_essential(test)), comes_early, workers)
 
 
-def long_first_shares(tests: Sequence[T], is_long: Callable[[T], bool], workers: int) -> list[list[T]]:
+def long_first_shares[T](tests: Sequence[T], is_long: Callable[[T], bool], workers: int) -> list[list[T]]:
     """Divide tests among workers, so that each share begins with long ones. The others keep their order.
 
     Each worker then continues in another part of the list. So tests that mostly wait run beside tests that compute.

@@ -68,7 +68,7 @@ def main() -> NoReturn:
 
         machine_limits.raise_if_reached(error, "go")  # such an error quotes a compiler that could not run
         _fail(str(error))
-    except (click.Abort, KeyboardInterrupt):
+    except click.Abort, KeyboardInterrupt:
         sys.exit(EXIT_INTERRUPTED)
     except (DiskFull, FilesRemoved) as error:
         _flush_or_discard_output()

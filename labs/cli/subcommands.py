@@ -10,12 +10,12 @@ from typing import Any
 import click
 
 from labs.course import ENVIRONMENT_VARIABLE, Course, activate_course, editions, inherited_course, parameter_validation
-from labs.runner.options import FOLDER, C
+from labs.runner.options import FOLDER
 from labs.support import paths
 from labs.support.exit_status import EXIT_BROKEN_PIPE, BadUsage, redirect_to_devnull
 
 
-def course_options(hidden: bool) -> Callable[[C], C]:
+def course_options[C: Callable[..., Any]](hidden: bool) -> Callable[[C], C]:
     """Return a decorator that adds `--edition` and `--course`."""
     option = partial(click.option, is_eager=True, expose_value=False, callback=_choose, hidden=hidden)
     edition = option("--edition", metavar="NAME", help="For staff: the rules and tests of eecs491 or mit2015, or none.")

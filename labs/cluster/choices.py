@@ -16,11 +16,9 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable
 from itertools import count
 from operator import attrgetter
-from typing import Any, Final, Literal, TypeVar
+from typing import Any, Final, Literal
 
 import msgspec
-
-T = TypeVar("T")
 
 DELAY_PREFIX: Final = "delay of "
 """The beginning of `Choice.of` for the delay of a message."""
@@ -92,13 +90,13 @@ class Choices:
         self._now = now
         self._counts: defaultdict[object, count[int]] = defaultdict(count)
 
-    def choose(self, of: str, draw: Callable[[], T], simplest: T, place: str = "") -> T:
+    def choose[T](self, of: str, draw: Callable[[], T], simplest: T, place: str = "") -> T:
         """Make the next choice about `of`, and return its outcome. `draw` returns a random outcome."""
         drawn = draw()  # always draw, so that later draws from the same generator do not change
         value: T = self._decide(Choice(of, next(self._counts[of]), self._now(), drawn, simplest, place))
         return value
 
-    def choose_for_message(self, of: str, drawn: T, simplest: T, method: str, leg: Leg, call: int) -> T:
+    def choose_for_message[T](self, of: str, drawn: T, simplest: T, method: str, leg: Leg, call: int) -> T:
         """Like `choose`, for the delay or the fate of a message. `drawn` is the random outcome."""
         number, occurrence = next(self._counts[of]), next(self._counts[of, method, leg])
         value: T = self._decide(Choice(of, number, self._now(), drawn, simplest, "", method, leg, call, occurrence))

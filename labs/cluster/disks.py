@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import partial
 from random import Random
-from typing import Final, Literal, Protocol, TypeVar
+from typing import Final, Literal, Protocol
 
 from common.disk import CAPACITY, DiskFailed
 from labs.cluster.simulated_files import (
@@ -23,8 +23,6 @@ from labs.cluster.simulated_files import (
 from labs.support.moved_names import add_old_names
 from labs.traces.events import Kind
 from labs.traces.kinds import Subkind
-
-T = TypeVar("T")
 
 SYNC_SECONDS: Final = (0.0005, 0.002)
 """The shortest and the longest time that a sync takes, in seconds."""
@@ -81,7 +79,7 @@ class World(Protocol):
     seed: int
 
     def now(self) -> float: ...
-    def choose(self, of: str, draw: Callable[[], T], simplest: T) -> T: ...
+    def choose[T](self, of: str, draw: Callable[[], T], simplest: T) -> T: ...
     def record(self, kind: Kind, src: str, *, text: str, subkind: Subkind = "") -> None: ...
 
 
@@ -149,7 +147,7 @@ class ServerDisk:
                 return True
         return False
 
-    def attach(self, sleep: Callable[[float], Awaitable[None]], access: float = 0.0) -> "MemoryDisk":
+    def attach(self, sleep: Callable[[float], Awaitable[None]], access: float = 0.0) -> MemoryDisk:
         """Return the disk for a server that is starting. Each access waits for `access` seconds, with `sleep`."""
         self.life = MemoryDisk(self, sleep, access)
         return self.life
@@ -204,7 +202,7 @@ class ServerDisk:
         seconds = self._choose("sync", lambda: self._random.uniform(*SYNC_SECONDS), SYNC_SECONDS[0])
         return seconds + self.faults.delay
 
-    def _choose(self, of: str, draw: Callable[[], T], simplest: T) -> T:
+    def _choose[T](self, of: str, draw: Callable[[], T], simplest: T) -> T:
         return self._cluster.choose(f"disk of {self._name}, {of}", draw, simplest)
 
     def now(self) -> float:

@@ -64,7 +64,7 @@ class Episode(NamedTuple):
     """The name of the function that runs while the step is stopped, such as `the_primary_restarts`."""
 
     @classmethod
-    def named(cls, name: str) -> "Episode":
+    def named(cls, name: str) -> Episode:
         """Return the episode with this name. Raises `ValueError`."""
         parts = _NAME.fullmatch(name)
         if parts is None or parts["trap"] not in TRAP_DESCRIPTIONS:
@@ -175,7 +175,7 @@ class EpisodeCounts(msgspec.Struct, frozen=True):
     missed: frozenset[str] = frozenset()
     """The episodes that were tried, but never triggered."""
 
-    def __add__(self, other: "EpisodeCounts") -> "EpisodeCounts":
+    def __add__(self, other: EpisodeCounts) -> EpisodeCounts:
         """Return the episodes of two seeds together."""
         ran = self.ran | other.ran
         return EpisodeCounts(max(self.known, other.known), ran, (self.missed | other.missed) - ran)

@@ -2,14 +2,12 @@
 
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from msgspec.structs import asdict, replace
 
 from labs.cluster.errors import NotInTime, ServerStopped
 from labs.traces.events import Subject
-
-E = TypeVar("E", bound=BaseException)
 
 
 class ComparedAnswers(NamedTuple):
@@ -152,7 +150,7 @@ def _int_or_none(value: object) -> int | None:
     return value if isinstance(value, int) else None
 
 
-def attach(error: E, subject: Subject) -> E:
+def attach[E: BaseException](error: E, subject: Subject) -> E:
     """Give an error those fields of the subject that it does not have yet, and return it."""
     unknown = asdict(Subject())
     known = {name: value for name, value in asdict(subject_of(error)).items() if value != unknown[name]}
@@ -166,7 +164,7 @@ def subject_of(error: BaseException) -> Subject:
     return subject
 
 
-def attach_compared(error: E, compared: ComparedAnswers) -> E:
+def attach_compared[E: BaseException](error: E, compared: ComparedAnswers) -> E:
     """Store in an error what its check has compared, and return it."""
     vars(error)["lab_compared"] = compared
     return error

@@ -4,7 +4,7 @@ import asyncio
 import math
 from collections.abc import Coroutine, Iterable, Sequence
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from labs.cluster import Clerk, Cluster, NotInTime
 from labs.cluster.failure_subjects import about, attach
@@ -12,8 +12,6 @@ from labs.cluster.grading import expect_equal, token
 from labs.support.moved_names import add_old_names
 from labs.support.text import shown
 from labs.traces.events import Subject
-
-T = TypeVar("T")
 
 ANSWER_WITHIN: Final = 10.0
 """Seconds within which an operation must be answered if no fault prevents it."""
@@ -48,11 +46,11 @@ class Waiting:
         """
         return ""
 
-    async def answer(self, operation: Coroutine[Any, Any, T], what: str, within: float | None = None) -> T:
+    async def answer[T](self, operation: Coroutine[Any, Any, T], what: str, within: float | None = None) -> T:
         """Start an operation, and `finish` it."""
         return await self.finish(self.cluster.spawn(operation), what, within)
 
-    async def finish(self, task: "asyncio.Task[T]", what: str, within: float | None = None) -> T:
+    async def finish[T](self, task: asyncio.Task[T], what: str, within: float | None = None) -> T:
         """Return the result of an operation that has already started. Raises `NotInTime` with the text `what`.
 
         By default, the operation has `ANSWER_WITHIN` seconds. In an unhurried test, the wait goes on after that, until
@@ -76,7 +74,7 @@ class Waiting:
             raise attach(NotInTime(message), self._request_of(task))
         return task.result()
 
-    async def finish_after_faults(self, tasks: Iterable["asyncio.Task[Any]"], within: float | None = None) -> None:
+    async def finish_after_faults(self, tasks: Iterable[asyncio.Task[Any]], within: float | None = None) -> None:
         """Call `finish` for each task. A failure names the task's clerk, and says that no fault was left."""
         for task in tasks:
             request = self._request_of(task)
@@ -84,13 +82,13 @@ class Waiting:
                 task, f"the last request of {request.asked or 'a clerk'}, after all failures had ended,", within
             )
 
-    async def unanswered(self, task: "asyncio.Task[Any]", what: str, hint: str, within: float = A_WHILE) -> None:
+    async def unanswered(self, task: asyncio.Task[Any], what: str, hint: str, within: float = A_WHILE) -> None:
         """Raise `AssertionError` if the operation is answered in `within` seconds. `hint` says why that is wrong."""
         if await self.cluster.finishes(task, within):
             result = "" if task.result() is None else f" with {shown(task.result())}"
             raise attach(AssertionError(f"{what} was answered{result}, though {hint}"), self._request_of(task))
 
-    def _request_of(self, task: "asyncio.Task[Any]") -> Subject:
+    def _request_of(self, task: asyncio.Task[Any]) -> Subject:
         return self.cluster._requests.get(task, Subject())
 
 

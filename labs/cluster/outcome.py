@@ -126,11 +126,11 @@ class Outcome(msgspec.Struct, frozen=True, omit_defaults=True):
         """Whether this seed proves a mistake, so that more seeds cannot make the test pass."""
         return self.status in ("failed", "error")
 
-    def with_sim(self, **changes: object) -> "Outcome":
+    def with_sim(self, **changes: object) -> Outcome:
         """Return a copy with these changes in `sim`."""
         return replace(self, sim=replace(self.sim, **changes))
 
-    def with_process(self, **changes: object) -> "Outcome":
+    def with_process(self, **changes: object) -> Outcome:
         """Return a copy with these changes in `process`."""
         return replace(self, process=replace(self.process, **changes))
 

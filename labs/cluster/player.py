@@ -128,7 +128,7 @@ class Player(Stage, ABC):
         self.cluster.record("note", "", text=text, subkind="program step", data=EventData(count=number))
 
     @property
-    def pending(self) -> list["asyncio.Task[Any]"]:
+    def pending(self) -> list[asyncio.Task[Any]]:
         """The latest operation of each clerk. Some may be answered already."""
         return [operation.task for operation in self._open.values()]
 

@@ -9,12 +9,9 @@ import inspect
 import re
 from collections.abc import Callable, Collection, Coroutine, Iterable, Iterator
 from random import Random
-from typing import Annotated, Any, Final, Literal, TypeVar, get_args, get_origin
+from typing import Annotated, Any, Final, Literal, get_args, get_origin
 
 import msgspec
-
-T = TypeVar("T")
-F = TypeVar("F", bound=Callable[..., Coroutine[Any, Any, None]])
 
 ProgramStep = tuple[str | int | float, ...]
 """One step of a program: the name of a method with `@step`, and then its arguments, as in `("kill", "primary")`."""
@@ -26,7 +23,7 @@ _WORD: Final = r"[\w.-]+"
 _NAME: Final = re.compile(rf"start(:{_WORD})*(/{_WORD}(:{_WORD})*)*")
 
 
-def step(method: F) -> F:
+def step[F: Callable[..., Coroutine[Any, Any, None]]](method: F) -> F:
     """Mark a method of a `Player` as a step of its programs.
 
     Annotate each parameter with `int`, `str`, a `Literal`, or `float` for a time of up to 60 seconds. A parameter whose
@@ -96,7 +93,7 @@ class Swarm:
         """For choices that need no subset."""
         self._subsets: dict[tuple[Any, ...], list[Any]] = {}
 
-    def pick(self, *choices: T) -> T:
+    def pick[T](self, *choices: T) -> T:
         """Return one of this program's subset of the choices. Repeat a choice to make it more likely."""
         if choices not in self._subsets:
             subset = [each for each in choices if self.chance(0.5)]
@@ -110,9 +107,9 @@ class Swarm:
 
     def rounds(
         self,
-        fault: Callable[["Swarm"], Iterable[ProgramStep]],
-        event: Callable[["Swarm"], Iterable[ProgramStep]],
-        probe: Callable[["Swarm"], Iterable[ProgramStep]],
+        fault: Callable[[Swarm], Iterable[ProgramStep]],
+        event: Callable[[Swarm], Iterable[ProgramStep]],
+        probe: Callable[[Swarm], Iterable[ProgramStep]],
     ) -> Iterator[ProgramStep]:
         """Yield one to three rounds of steps. In each, faults begin, a few events happen, and some faults end.
 

@@ -4,11 +4,9 @@ import asyncio
 import inspect
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Coroutine
-from typing import Any, Final, Literal, TypeVar, overload
+from typing import Any, Final, Literal, overload
 
 from labs.cluster.errors import NotInTime
-
-T = TypeVar("T")
 
 POLL: Final = 0.02
 """Seconds between two checks of a condition that a test waits for."""
@@ -54,11 +52,11 @@ class Timing(ABC):
         """Return the seconds for which the servers and the harness have computed. The simulation counts none."""
         return 0.0
 
-    def spawn(self, coroutine: Coroutine[Any, Any, T]) -> "asyncio.Task[T]":
+    def spawn[T](self, coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Run a coroutine of the test in the background. Await the task, or give it to `cancel`."""
         return asyncio.get_running_loop().create_task(coroutine)
 
-    def cancel(self, *tasks: "asyncio.Task[Any]") -> None:
+    def cancel(self, *tasks: asyncio.Task[Any]) -> None:
         """Cancel these tasks. If one of them has already failed, raise its exception."""
         for task in tasks:
             task.cancel()
@@ -66,7 +64,7 @@ class Timing(ABC):
             if task.done() and not task.cancelled():
                 task.result()
 
-    async def gather(self, *coroutines: Coroutine[Any, Any, T]) -> list[T]:
+    async def gather[T](self, *coroutines: Coroutine[Any, Any, T]) -> list[T]:
         """Run coroutines concurrently and return their results, in order. The first exception cancels the others."""
         tasks = [self.spawn(coroutine) for coroutine in coroutines]
         try:
@@ -75,7 +73,7 @@ class Timing(ABC):
             for task in tasks:
                 task.cancel()
 
-    async def finishes(self, task: "asyncio.Task[Any]", within: float) -> bool:
+    async def finishes(self, task: asyncio.Task[Any], within: float) -> bool:
         """Whether a task ends within this many seconds. If not, it keeps running. Raises the exception of the task."""
         deadline = self.now() + within
         while not task.done() and self.now() < deadline:
@@ -87,7 +85,7 @@ class Timing(ABC):
         return False
 
     @overload
-    async def until(
+    async def until[T](
         self,
         condition: Callable[[], Awaitable[T]],
         within: float,
@@ -97,7 +95,7 @@ class Timing(ABC):
     ) -> T: ...
 
     @overload
-    async def until(
+    async def until[T](
         self,
         condition: Callable[[], T],
         within: float,
@@ -106,7 +104,7 @@ class Timing(ABC):
         back_off: bool = False,
     ) -> T: ...
 
-    async def until(
+    async def until[T](
         self,
         condition: Callable[[], Awaitable[T] | T],
         within: float,

@@ -41,7 +41,7 @@ class Passage(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         """Return the new text, with each `$name` replaced by its value. Raises `ValueError`."""
         try:
             return Template(self.new).substitute(parameters)
-        except (KeyError, ValueError):
+        except KeyError, ValueError:
             advice = "Correct it, or write $$ for a dollar sign."
             raise ValueError(f"a $ in {self.new!r} names no parameter. {advice}") from None
 

@@ -65,7 +65,7 @@ def claimed_by(course: Course, folder: Path) -> str:
         if (folder / paths.HANDOUT_CHECKSUMS).is_file():
             return encode(_of_handout(course, folder))
         return encode(decode(_read(folder, CHOICES_FILE, MAX_CLAIM_SIZE)))
-    except (OSError, ValueError, OverflowError, RecursionError, msgspec.MsgspecError):
+    except OSError, ValueError, OverflowError, RecursionError, msgspec.MsgspecError:
         return ""
 
 
@@ -91,7 +91,7 @@ def _references(course: Course, handout: Path) -> tuple[str, ...]:
     """Return the labs whose solutions staff have put into a handout."""
     try:
         checksums = _read(handout, paths.HANDOUT_CHECKSUMS, MAX_CHECKSUMS_SIZE)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ()
     bases = {name for lab in course.labs for name in lab.builds_on}
     return tuple(name for name in sorted(bases) if f"  {course.known[name].package}/" in checksums)

@@ -55,7 +55,7 @@ class Course:
         """The labs that are neither optional nor tutorials."""
         return tuple(lab for lab in self.labs if not lab.optional and not lab.tutorial)
 
-    def for_students(self) -> "Course":
+    def for_students(self) -> Course:
         """Return the course as it is handed out. Without a `course.toml`, it lacks the labs marked as `extra`."""
         labs = tuple(lab for lab in self.labs if self.file or not lab.extra)
         return self if labs == self.labs else replace(self, labs=labs)

@@ -266,7 +266,7 @@ def _ignored(parent: str, names: list[str]) -> set[str]:
 
 
 @cache
-def _patterns(lines: tuple[str, ...]) -> "GitIgnoreSpec":
+def _patterns(lines: tuple[str, ...]) -> GitIgnoreSpec:
     from pathspec import GitIgnoreSpec  # most courses need not import it
 
     return GitIgnoreSpec.from_lines(lines)

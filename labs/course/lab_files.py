@@ -169,7 +169,7 @@ def _add_module(usage: _Usage, file: Path) -> None:
         nodes = list(ast.walk(parse(file)))
         if _FILE_ACCESS.search(text) and any(map(_computes_name, nodes)):
             usage.computes_names = True
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
+    except SyntaxError, ValueError, RecursionError, MemoryError:
         names = re.findall(r"(?m)^[ \t]*(?:from|import) (\w+)", text)
     else:
         names = [name.partition(".")[0] for node in nodes for name in imported_names(node)]

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from types import ModuleType
-from typing import Annotated, Any, Final, TypeVar
+from typing import Annotated, Any, Final
 
 import msgspec
 from msgspec.structs import asdict
@@ -24,7 +24,6 @@ from labs.support.paths import HARNESS_FOLDER, lab_folders, packages_folder
 MANIFEST_FILE: Final = "manifest.toml"
 _MAX_CHOICES: Final = 20
 """How many names a suggestion lists."""
-S = TypeVar("S", bound=msgspec.Struct)
 
 
 @dataclass(frozen=True, slots=True)
@@ -215,7 +214,7 @@ def manifest_path(folder: Path, text: str) -> Path:
     return (folder / text.replace("{project}", str(packages_folder()))).resolve()
 
 
-def read_toml(file: Path, kind: type[S], **defaults: Any) -> S:
+def read_toml[S: msgspec.Struct](file: Path, kind: type[S], **defaults: Any) -> S:
     """Read a file whose keys are the fields of `kind`. Raises `BadUsage`."""
 
     def path(_: type, value: object) -> Path:

@@ -39,9 +39,7 @@ class DebuggedRun:
     schedule: Schedule | None
 
     @classmethod
-    def of(
-        cls, course: Course, test: str | None, seed: int | None, file: Path | None, patience: float
-    ) -> "DebuggedRun":
+    def of(cls, course: Course, test: str | None, seed: int | None, file: Path | None, patience: float) -> DebuggedRun:
         """Return the run of a test with a seed, or the run that was saved in a file. Raises `BadUsage`."""
         if file is None:
             if test is None:

@@ -72,7 +72,7 @@ def _tasks(cluster: SimCluster, owner: SimProcess | None) -> list[TaskSnapshot]:
     return [task for task in tasks if task.places]
 
 
-def _task(task: "asyncio.Task[Any]") -> TaskSnapshot:
+def _task(task: asyncio.Task[Any]) -> TaskSnapshot:
     own = [place for place in await_chain(task.get_coro()) if is_user_code(place.file)]
     return TaskSnapshot(task.get_name(), own)
 

@@ -43,7 +43,7 @@ def read_own(folder: Path) -> DeferredTrace:
     try:
         saved = DeferredTrace.read(folder)
         is_own = (folder / deferred.FILE).stat().st_uid == os.getuid()
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         raise BadUsage(f"the file {deferred.FILE} cannot be read") from None
     if not is_own or saved.harness != str(root()):
         raise BadUsage(NOT_YOURS)

@@ -66,7 +66,7 @@ class Schedule(msgspec.Struct):
     """Whether the servers in Go were built to show their lines and variables, as earlier releases did not."""
 
     @classmethod
-    def of(cls, item: GradedItem, patience: float, failure: str, outcome: Outcome) -> "Schedule":
+    def of(cls, item: GradedItem, patience: float, failure: str, outcome: Outcome) -> Schedule:
         """Return the schedule of a run whose choices were recorded."""
         return cls(
             version=VERSION,
@@ -91,7 +91,7 @@ class Schedule(msgspec.Struct):
             raise BadUsage(f"cannot write {file}: {error.strerror}") from None
 
     @classmethod
-    def read(cls, file: Path) -> "Schedule":
+    def read(cls, file: Path) -> Schedule:
         """Read a saved schedule. Raises `BadUsage`."""
         try:
             content = file.read_bytes()

@@ -105,7 +105,7 @@ class Timeline:
         """Return the position just after all events up to this time."""
         return sum(moment.time <= seconds for moment in self.moments)
 
-    def same_until(self, other: "Timeline") -> int:
+    def same_until(self, other: Timeline) -> int:
         """Return the last position up to which both runs are the same."""
         common_length = min(len(self), len(other))
         for place in range(common_length):

@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Iterator, Sequence
 from types import TracebackType
-from typing import TypeVar
 
 import msgspec
 from msgspec.structs import replace
@@ -22,8 +21,6 @@ from labs.debugger.worker_protocol import (
 from labs.simulation.job import SimJob
 from labs.simulation.worker_pool import ChildProcess, NoAnswer
 
-A = TypeVar("A", RecordedRun, RunSnapshot, FoundChanges)
-
 
 class DebugWorkerClient:
     """Runs one test with one seed in a worker process. Use it as a context manager, or call `stop`."""
@@ -33,7 +30,7 @@ class DebugWorkerClient:
         self._child = ChildProcess("labs.debugger.debug_worker")
         self._decoder = msgspec.json.Decoder(WorkerReply)
 
-    def __enter__(self) -> "DebugWorkerClient":
+    def __enter__(self) -> DebugWorkerClient:
         return self
 
     def __exit__(
@@ -69,7 +66,9 @@ class DebugWorkerClient:
         """Stop the process."""
         self._child.stop()
 
-    def _ask(self, order: RunRequest, kind: type[A], progress: Callable[[int], object] = lambda _: None) -> A:
+    def _ask[A: (RecordedRun, RunSnapshot, FoundChanges)](
+        self, order: RunRequest, kind: type[A], progress: Callable[[int], object] = lambda _: None
+    ) -> A:
         try:
             self._child.send(order)
             replies = self._replies()

@@ -40,7 +40,7 @@ def install_tools(console: Console, requirements: str) -> None:
     installed.write_bytes(wanted.read_bytes())
 
 
-def start_tool(words: Sequence[str], output: int | None = None) -> "subprocess.Popen[bytes]":
+def start_tool(words: Sequence[str], output: int | None = None) -> subprocess.Popen[bytes]:
     """Start a tool of this Python's environment in the project's folder."""
     tool, *arguments = words
     # import-linter has a script, but no module for `python -m`.

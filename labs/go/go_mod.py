@@ -22,7 +22,7 @@ class GoModule(NamedTuple):
     """Those of `godebug`, such as "panicnil=1"."""
 
     @classmethod
-    def parse(cls, text: str) -> "GoModule":
+    def parse(cls, text: str) -> GoModule:
         """Read the text of a `go.mod`."""
         text = re.sub("//.*", "", text)
         name = re.search(r'^[ \t]*module[ \t]+"?([^\s"]+)', text, re.MULTILINE)

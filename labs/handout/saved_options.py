@@ -42,7 +42,7 @@ class HandoutOptions(msgspec.Struct, frozen=True, omit_defaults=True):
     lab: tuple[str, ...] = ()
     seconds: float | None = None
 
-    def changed_by(self, typed: dict[str, Any]) -> "HandoutOptions":
+    def changed_by(self, typed: dict[str, Any]) -> HandoutOptions:
         """Return these options with those of a new command, in which None and () mean that an option is left out."""
         changes = {name: value for name, value in typed.items() if value not in (None, ())}
         if changes.get("reference") == (NO_REFERENCE,):

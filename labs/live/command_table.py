@@ -23,7 +23,7 @@ SESSION_TOPIC: Final = "Session"
 class TypedCommand:
     """A command as the user typed it, with the session in which it runs."""
 
-    session: "CommandSession"
+    session: CommandSession
     entry: ExecutedCommand
     arguments: Arguments
 
@@ -104,14 +104,14 @@ async def execute(session: CommandSession, line: str) -> str:
     if parsed is None:
         return ""
     live_command, arguments = parsed
+    action: Action = live_command.action
     if not live_command.recorded:
-        answer: str = await live_command.action(TypedCommand(session, ExecutedCommand(0.0, line, []), arguments))
-        return answer
+        return await action(TypedCommand(session, ExecutedCommand(0.0, line, []), arguments))
     words = [live_command.name, *split(line)[1:]]  # the user may have abbreviated the name
     entry = session.entry(line.strip(), words)
     session.cluster.record("note", "", text=f"> {entry.line}")
     try:
-        entry.said = await live_command.action(TypedCommand(session, entry, arguments))
+        entry.said = await action(TypedCommand(session, entry, arguments))
     except COMMAND_ERRORS as error:
         entry.failed, entry.said = True, str(error)
         if isinstance(error, BadCommand) and not isinstance(error, UnexpectedAnswer):

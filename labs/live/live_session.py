@@ -214,7 +214,7 @@ class LiveSession:
             self.table.see_answer(LastAnswer(name, fields_of(question), fields_of(answers[method])))
         except CallRefused:
             self._refused.add((name, method))
-        except (CallFailed, ServerStopped):
+        except CallFailed, ServerStopped:
             seen.silent = True
 
     def _count(self, event: Event) -> None:
@@ -318,7 +318,7 @@ class LiveSession:
         )
 
     async def answer(
-        self, entry: ExecutedCommand, task: "asyncio.Task[Any]", what: str, text: Callable[[Any], str]
+        self, entry: ExecutedCommand, task: asyncio.Task[Any], what: str, text: Callable[[Any], str]
     ) -> str:
         """Wait for a task, and return its result, formatted by the function `text`.
 

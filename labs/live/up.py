@@ -297,7 +297,7 @@ def _first_own_line(log: str) -> str:
     return ""
 
 
-def _panel(session: CommandSession, recorder: Recorder) -> "Panel":
+def _panel(session: CommandSession, recorder: Recorder) -> Panel:
     from labs.live.web_panel import Panel  # slow to import
 
     return Panel(session, recorder)

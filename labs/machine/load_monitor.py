@@ -166,7 +166,7 @@ class DiskIO(NamedTuple):
     read: int
     written: int
 
-    def plus(self, other: "DiskIO") -> "DiskIO":
+    def plus(self, other: DiskIO) -> DiskIO:
         """Return the sum of both."""
         return DiskIO(self.read + other.read, self.written + other.written)
 

@@ -76,7 +76,7 @@ def is_overloaded() -> bool:
             time.sleep(SAMPLE_INTERVAL)
             runnable.append(_other_runnable_tasks())
         return fmean(runnable) > MAX_RUNNABLE_PER_CORE * processors and _busy_percent() >= BUSY_CPU_PERCENT
-    except (OSError, IndexError, ValueError):
+    except OSError, IndexError, ValueError:
         return False
 
 

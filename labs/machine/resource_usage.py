@@ -84,7 +84,7 @@ class CpuTimeMeter:
             for process in list(self._used):
                 try:
                     self._used[process] = _cpu_seconds_of(process)
-                except (OSError, psutil.Error):
+                except OSError, psutil.Error:
                     self._used_by_ended += self._used.pop(process)
             return self._used_by_ended + sum(self._used.values())
 

@@ -88,7 +88,7 @@ class DetectionCount:
             if self.first is None:
                 self.first, self.message = run.seed, message_summary(run.message)
 
-    def add(self, later: "DetectionCount") -> None:
+    def add(self, later: DetectionCount) -> None:
         """Add later runs."""
         if self.first is None:
             self.seconds += later.seconds
@@ -311,7 +311,7 @@ def expected_tests(course: Course, lab: str, mistake: Mistake) -> list[GradedIte
                 expected += resolve_name(course, test)
             else:
                 expected.append(next(item for item in items if item.is_called(test)))
-        except (BadUsage, StopIteration):
+        except BadUsage, StopIteration:
             raise ValueError(f"{lab} has no graded test {test}") from None
     return expected
 

@@ -10,7 +10,7 @@ from functools import cache
 from itertools import islice, repeat
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 import msgspec
 from rich.progress import track
@@ -30,7 +30,6 @@ from labs.support.paths import command, root
 ACCEPTED: Final = root() / "tests/mutants/accepted.txt"
 """The changes of our reference solutions that no test has to notice."""
 _ENTRY: Final = re.compile(r"^(\S+?)(?::\d+)?\n- (.+)\n\+ (.+)\n(.+)$", re.MULTILINE)
-Label = TypeVar("Label")
 
 
 class MutantsOptions(NamedTuple):
@@ -108,7 +107,9 @@ def save_survivor(solution: Solution, changed: Mapping[str, str], results: Path)
     return f"{command()} test {target} --submission {shell_words.quote(str(folder))} --world sim --for 2m"
 
 
-def try_all(jobs: Iterable[tuple[Label, MutantJob]], seeds: int, workers: int) -> Iterator[tuple[Label, MutantVerdict]]:
+def try_all[Label](
+    jobs: Iterable[tuple[Label, MutantJob]], seeds: int, workers: int
+) -> Iterator[tuple[Label, MutantVerdict]]:
     """Run the jobs in a pool. Yield the label of each job with its verdict, as soon as that is known."""
     waiting = iter(jobs)
     running: dict[Future[MutantVerdict], Label] = {}

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 
@@ -31,8 +31,6 @@ from labs.sandbox.policy import Sandbox
 from labs.support.exit_status import BadUsage
 from labs.support.paths import python_path
 from labs.support.text import printable
-
-T = TypeVar("T")
 
 CONFIRMATION_ROUNDS: Final = 4
 """A solution that fails at random is mistaken for a difference with a probability of at most 4 ** -ROUNDS."""
@@ -98,7 +96,7 @@ class _Worker:
             self._process.stdin.write(msgspec.json.encode(message) + b"\n")
             self._process.stdin.flush()
 
-    def _receive(self, kind: type[T]) -> T:
+    def _receive[T](self, kind: type[T]) -> T:
         assert self._process.stdout
         if line := self._process.stdout.readline():
             return msgspec.json.decode(line, type=kind)

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 from functools import partial
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from labs.cluster import Cluster
 from labs.course.exception_hints import with_error_summary
@@ -15,8 +15,6 @@ from labs.go import race_reports
 from labs.processes import logs
 from labs.traces.events import Event
 from labs.traces.message_bodies import MAX_BODY_LENGTH, truncate_text
-
-R = TypeVar("R")
 
 LOG_TAIL_LINES: Final = 40
 """How many lines of a server's log are shown when it has stopped."""
@@ -84,14 +82,14 @@ class ClusterLogs:
         """Return the greatest number of bytes that one server has written to its log."""
         return max((self.left_out[name] + logs.size_of(file) for name, file in self.files.items()), default=0)
 
-    def mark(self, name: str, event: str) -> "asyncio.Future[None]":
+    def mark(self, name: str, event: str) -> asyncio.Future[None]:
         """Write a line about an event, such as "killed", to a server's log.
 
         Await the returned future only if the server is not running, because a running server can keep its log locked.
         """
         return self.change(name, partial(logs.append, text=f"--- {self._cluster.now():.3f} s: {event}\n"))
 
-    def change(self, name: str, change: Callable[[Path], R]) -> "asyncio.Future[R]":
+    def change[R](self, name: str, change: Callable[[Path], R]) -> asyncio.Future[R]:
         """Call `change` with the path of a server's log. The writer thread does this, after all earlier changes."""
         return asyncio.get_running_loop().run_in_executor(self._writer, change, self.files[name])
 

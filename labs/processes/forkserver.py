@@ -106,7 +106,7 @@ class ForkServer:
             self.send(ready=True, shapes=msgspec.to_builtins(shapes))
             while self._handle_events():
                 pass
-        except (BrokenPipeError, ConnectionResetError):
+        except BrokenPipeError, ConnectionResetError:
             pass  # the harness is gone
         finally:
             self.clean_up()

@@ -14,7 +14,7 @@ from functools import partial
 from pathlib import Path
 from random import Random
 from types import TracebackType
-from typing import Any, Final, Self, TypeVar
+from typing import Any, Final, Self
 from weakref import WeakSet
 
 import psutil
@@ -41,8 +41,6 @@ from labs.traces.events import Subject
 from labs.traces.history import HISTORY_FILE
 from labs.traces.message_shapes import loaded_shapes
 from labs.traces.recorder import Recorder
-
-R = TypeVar("R")
 
 LISTEN_TIMEOUT: Final = 10.0
 """Seconds within which a new server must write its socket file."""
@@ -162,7 +160,7 @@ class ProcessCluster(Cluster):
             task.add_done_callback(self._check_ended)
         return self
 
-    def _check_ended(self, check: "asyncio.Task[None]") -> None:
+    def _check_ended(self, check: asyncio.Task[None]) -> None:
         """Kill all servers if a check has raised an error, because they must not run unchecked."""
         if not check.cancelled() and check.exception():
             self._is_over = True
@@ -257,7 +255,7 @@ class ProcessCluster(Cluster):
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
 
-    def spawn(self, coroutine: Coroutine[Any, Any, R]) -> "asyncio.Task[R]":
+    def spawn[R](self, coroutine: Coroutine[Any, Any, R]) -> asyncio.Task[R]:
         task = super().spawn(coroutine)
         self._spawned.add(task)
         return task
@@ -543,7 +541,7 @@ class ProcessCluster(Cluster):
                 server.process.killed = bool(self._stopped)
                 server.process.kill()
 
-    async def peek(self, address: str, request: Request[R], timeout: float | None) -> R:
+    async def peek[R](self, address: str, request: Request[R], timeout: float | None) -> R:
         server = self._servers[address]
         if server.endpoint is None:
             self.check()

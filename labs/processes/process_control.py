@@ -80,7 +80,7 @@ def parent_of(pid: int) -> int | None:
         with open(f"/proc/{pid}/status", "rb", buffering=0) as file:  # psutil reads a file that the process can lock
             _, _, rest = file.read().partition(b"\nPPid:")
             return int(rest.split(maxsplit=1)[0])
-    except (OSError, SystemError, psutil.Error):
+    except OSError, SystemError, psutil.Error:
         return None
 
 

@@ -6,12 +6,10 @@ import sys
 from collections.abc import Coroutine, Iterator
 from contextlib import ExitStack, contextmanager
 from types import FrameType
-from typing import Any, TypeVar
+from typing import Any
 
 from common.main import new_event_loop
 from labs.support.exit_status import signal_handler
-
-T = TypeVar("T")
 
 
 @contextmanager
@@ -44,7 +42,7 @@ def hide_errors_of_abandoned_generators() -> None:
     """
     show = sys.unraisablehook
 
-    def show_others(unraisable: "sys.UnraisableHookArgs") -> None:
+    def show_others(unraisable: sys.UnraisableHookArgs) -> None:
         is_of_generator = "closing generator" in (unraisable.err_msg or "")  # Python does not pass the generator itself
         if not (is_of_generator and isinstance(unraisable.exc_value, Exception)):
             show(unraisable)
@@ -52,7 +50,7 @@ def hide_errors_of_abandoned_generators() -> None:
     sys.unraisablehook = show_others
 
 
-def run(main: Coroutine[Any, Any, T]) -> T:
+def run[T](main: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine on a new event loop.
 
     SIGINT and SIGTERM cancel the coroutine. When the coroutine has ended, the signal is raised again, and now has its

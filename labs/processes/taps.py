@@ -116,7 +116,7 @@ class Tap:
         links.publish(self._folder, self._src, self._dst, self.endpoint)
         return self._folder.joinpath(self._src, self._dst)
 
-    def arrived(self, caller: "CallerConnection", frame: RequestFrame) -> None:
+    def arrived(self, caller: CallerConnection, frame: RequestFrame) -> None:
         """Handle a request or notification from src."""
         if self.counts and not self.is_cut:
             self.seen += 1
@@ -130,7 +130,7 @@ class Tap:
         elif not call.is_caught():
             self._apply(call)
 
-    def _apply(self, call: "TappedCall") -> None:
+    def _apply(self, call: TappedCall) -> None:
         """Choose random faults for a request. Then lose it, or send it on: maybe late, and maybe more than once."""
         call.fate = NORMAL_DELIVERY if self.faults == NONE else self.faults.draw(self.random)
         call.silent = self.faults.silent
@@ -152,7 +152,7 @@ class Tap:
         else:
             deliver()
 
-    def _forward(self, call: "TappedCall", endpoint: links.Endpoint | None) -> None:
+    def _forward(self, call: TappedCall, endpoint: links.Endpoint | None) -> None:
         """Send a request to dst.
 
         `endpoint` is the address that dst had when the request's delay began. If dst was dead then, or has died since,
@@ -166,7 +166,7 @@ class Tap:
         call.record("arrive")
         self._upstream.relay(call)
 
-    def record(self, call: "TappedCall", kind: Kind, encoded: msgspec.Raw | None, text: str, data: EventData) -> None:
+    def record(self, call: TappedCall, kind: Kind, encoded: msgspec.Raw | None, text: str, data: EventData) -> None:
         """Record one event of a call."""
         if self.recorder is not None:
             call.id = call.id or self.recorder.number()
@@ -208,7 +208,7 @@ class Tap:
 class TappedCall:
     """One request that passes through a tap."""
 
-    def __init__(self, tap: Tap, caller: "CallerConnection", frame: RequestFrame) -> None:
+    def __init__(self, tap: Tap, caller: CallerConnection, frame: RequestFrame) -> None:
         self.frame = frame
         self.method = truncate_text(frame.method, MAX_BODY_LENGTH)
         self.fate: MessageFate
@@ -240,7 +240,7 @@ class TappedCall:
             return False
         return is_caught(TappedMessage(tap, self, reply), tap.catchers)
 
-    def copy(self) -> "TappedCall":
+    def copy(self) -> TappedCall:
         """Return a duplicate of this request. The reply to the duplicate is not sent to the caller."""
         copy = TappedCall(self._tap, self._caller, self.frame)
         copy.id = self.id

@@ -12,7 +12,7 @@ import shlex
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from textwrap import indent
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from labs.support.text import shown
 
@@ -93,12 +93,11 @@ class Command:
         return forms(self.usage)
 
 
-C = TypeVar("C", bound=Command)
 QUIT_COMMANDS: Final = ("quit", "exit", "q")
 """The words that end a session. The prompt's loop handles them itself, so no table of commands has them."""
 
 
-def named(commands: Sequence[C], name: str) -> list[C]:
+def named[C: Command](commands: Sequence[C], name: str) -> list[C]:
     """Return the commands with this name. A name can be shortened: `s` is the first command that begins with an s.
 
     Raises `BadCommand` if there is none.
@@ -110,7 +109,7 @@ def named(commands: Sequence[C], name: str) -> list[C]:
     return [command for command in commands if command.name == matching[0]]
 
 
-def find(commands: Sequence[C], line: str) -> tuple[C, Arguments] | None:
+def find[C: Command](commands: Sequence[C], line: str) -> tuple[C, Arguments] | None:
     """Return the command in a line, and its arguments, or None if the line is empty. Raises `BadCommand`."""
     words = split(line)
     if not words:

@@ -55,7 +55,7 @@ async def run_repl(
         while True:
             try:
                 line = await session.prompt_async(prompt(), handle_sigint=False)
-            except (EOFError, KeyboardInterrupt):
+            except EOFError, KeyboardInterrupt:
                 return EXIT_PASSED
             if line.strip() in QUIT_COMMANDS:
                 return EXIT_PASSED

@@ -45,7 +45,7 @@ def find_executable() -> str:
 
 
 @contextmanager
-def chromium() -> Iterator["Browser"]:
+def chromium() -> Iterator[Browser]:
     """Start a headless browser. Until it is closed, this thread cannot start an event loop."""
     from playwright.sync_api import sync_playwright
 
@@ -57,7 +57,7 @@ def chromium() -> Iterator["Browser"]:
             browser.close()
 
 
-def wait_until(page: "Page", condition: Callable[[], object], what: str, within: float = 30.0) -> None:
+def wait_until(page: Page, condition: Callable[[], object], what: str, within: float = 30.0) -> None:
     """Wait for a condition while the page keeps running.
 
     If the condition is still false after `within` seconds, raise an `AssertionError` that contains the text `what`.
@@ -72,6 +72,6 @@ def wait_until(page: "Page", condition: Callable[[], object], what: str, within:
     raise AssertionError(f"expected {what}")
 
 
-def wait_for_redraw(page: "Page") -> None:
+def wait_for_redraw(page: Page) -> None:
     """Wait until the page has been drawn again."""
     page.evaluate("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")

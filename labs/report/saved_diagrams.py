@@ -42,7 +42,7 @@ def read(run: Path) -> dict[str, str]:
     """Return the JSON of each diagram that `write` has saved. A run that has passed or was killed has none."""
     try:
         diagrams = msgspec.json.decode((run / DIAGRAMS_FILE).read_bytes(), type=dict[str, msgspec.Raw])
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         return {}
     return {folder: bytes(raw).decode() for folder, raw in diagrams.items() if len(raw) <= MAX_DIAGRAM_LENGTH}
 
@@ -56,5 +56,5 @@ def decompress(data: bytes) -> SavedDiagram | None:
     """Return a `compress` diagram, or None if another release has saved it in a form that this one cannot draw."""
     try:
         return msgspec.json.decode(zlib.decompress(data), type=SavedDiagram)
-    except (zlib.error, msgspec.DecodeError):
+    except zlib.error, msgspec.DecodeError:
         return None

@@ -88,5 +88,5 @@ def open_in_browser(file: Path) -> bool:
         return False
     try:
         return webbrowser.open(file.absolute().as_uri())
-    except (webbrowser.Error, OSError):
+    except webbrowser.Error, OSError:
         return False

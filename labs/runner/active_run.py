@@ -29,7 +29,7 @@ if TYPE_CHECKING:  # a student's `lab test` does not import the sandbox
     from labs.sandbox.policy import Sandbox
 
 
-def sandbox_for(options: TestOptions, run: Run) -> "Sandbox | None":
+def sandbox_for(options: TestOptions, run: Run) -> Sandbox | None:
     """Return the sandbox that the options ask for, if any.
 
     Raises `BadUsage` if this machine cannot stop servers from changing their own results.
@@ -46,7 +46,7 @@ class ActiveRun:
     """Runs the cases of one command. From its creation on, SIGTERM ends this process in the same way as Ctrl-C."""
 
     def __init__(
-        self, options: TestOptions, run: Run, sandbox: "Sandbox | None", sim_workers: int = 1, prompt_on: str = ""
+        self, options: TestOptions, run: Run, sandbox: Sandbox | None, sim_workers: int = 1, prompt_on: str = ""
     ) -> None:
         """`sim_workers` processes share the seeds of a test. `prompt_on` is the terminal for `breakpoint()`."""
         self.options = replace(options, submission=options.submission and options.submission.absolute())
@@ -100,7 +100,7 @@ class ActiveRun:
         tests_per_core = tests / min(workers, available_resources.cores())
         self.runner.simulation.more_seconds /= max(1, tests_per_core)
 
-    def after_first_seeds(self, cases: Sequence[Case]) -> Generator[Case, None, None]:
+    def after_first_seeds(self, cases: Sequence[Case]) -> Generator[Case]:
         """Simulate the first seed of each case. Yield those that need no more seeds at once, and then all others."""
         self.run.make_folder()
         waiting = {case.folder: case for case in cases}

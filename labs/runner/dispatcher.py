@@ -44,7 +44,7 @@ class Dispatcher:
         self._running: dict[Worker, Case] = {}
         self._idle: list[Worker] = []
 
-    def dispatch(self, work: Work) -> Generator[RunEvent | PhaseReport | Lost, None, None]:
+    def dispatch(self, work: Work) -> Generator[RunEvent | PhaseReport | Lost]:
         """Let the workers do `work` with each case, and yield their messages. Closing the generator stops them."""
         try:
             self._start_tests(work)
@@ -88,7 +88,7 @@ class Dispatcher:
         self._running[worker] = self._share_of[worker].popleft()
         worker.start(self._running[worker].id)
 
-    def _receive(self) -> Generator[RunEvent | PhaseReport | Lost, None, None]:
+    def _receive(self) -> Generator[RunEvent | PhaseReport | Lost]:
         """Yield the messages that have arrived, or wait a moment for one."""
         ready = wait([worker.connection for worker in self._running], POLL_INTERVAL)
         for worker in [worker for worker in self._running if worker.connection in ready]:

@@ -47,7 +47,7 @@ Work = Callable[[str, Callable[[PhaseReport], None]], None]
 class Worker:
     """The main process's handle for a worker."""
 
-    def __init__(self, run: ActiveRun, work: Work, others: Iterable["Worker"]) -> None:
+    def __init__(self, run: ActiveRun, work: Work, others: Iterable[Worker]) -> None:
         """Start a worker. Raises `OSError`.
 
         This process must have only one thread. A lock that another thread holds would stay locked in the worker.
@@ -75,7 +75,7 @@ class Worker:
         """Wait for the worker's next message."""
         try:
             message: Message = self.connection.recv()
-        except (EOFError, OSError):
+        except EOFError, OSError:
             status = self.wait()
             was_killed = status < 0 and not blame.has_harness_crashed(status)
             how = process_control.describe_exit(status)

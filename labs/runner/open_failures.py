@@ -342,7 +342,7 @@ def _file_of(options: TestOptions) -> Path:
 def _read(file: Path | None) -> SavedRecord | None:
     try:
         return msgspec.json.decode(file.read_bytes(), type=SavedRecord) if file else None
-    except (OSError, msgspec.MsgspecError):
+    except OSError, msgspec.MsgspecError:
         return None
 
 

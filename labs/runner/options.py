@@ -12,7 +12,7 @@ import sys
 from collections.abc import Callable
 from dataclasses import dataclass, field, fields
 from pathlib import Path
-from typing import Any, Final, Literal, TypeVar
+from typing import Any, Final, Literal
 
 import click
 
@@ -23,8 +23,6 @@ from labs.course.submission import default_submission
 from labs.scoring.pass_rate import POLICIES, Policy
 from labs.support import paths
 from labs.support.exit_status import BadUsage
-
-C = TypeVar("C", bound=Callable[..., Any])
 
 DEFAULT_SUBMISSION: Final = default_submission()
 """The submission that is tested by default. None means the reference solution."""
@@ -325,7 +323,7 @@ _OPTION_DECORATORS: Final = {each.name: each.metadata["option"] for each in fiel
 """The `click.option` decorator of each field that has one, by the name of the field."""
 
 
-def with_options(*names: str) -> Callable[[C], C]:
+def with_options[C: Callable[..., Any]](*names: str) -> Callable[[C], C]:
     """Return a decorator that adds options of `lab test` to a command. Without names, it adds all options."""
 
     def decorate(command: C) -> C:

@@ -230,7 +230,7 @@ def _with_time_limit(item: GradedItem) -> GradedTest:
                 raise
             cluster.check()
             raise NotInTime(f"the test had not finished after {limit:g} s, its time limit") from error
-        except (AssertionError, CallFailed, CallRefused):
+        except AssertionError, CallFailed, CallRefused:
             cluster.check()
             raise
 

@@ -68,7 +68,7 @@ class _SuiteRun:
             self._test(active)
         except KeyboardInterrupt as error:
             interruption = error
-        except (BadUsage, DiskFull, FilesRemoved):
+        except BadUsage, DiskFull, FilesRemoved:
             raise
         except Exception as error:
             active.crash_if_out_of_memory(error)

@@ -4,15 +4,13 @@ Every test is simulated with one seed first. Then the tests share a few more sec
 """
 
 from collections.abc import Mapping
-from typing import Final, TypeVar
-
-T = TypeVar("T")
+from typing import Final
 
 BUDGET_SECONDS: Final = 10.0
 """The time for the further seeds of all tests together."""
 
 
-def allocate_seeds(first_seconds: Mapping[T, float], seconds: float, max_seeds: int) -> dict[T, int]:
+def allocate_seeds[T](first_seconds: Mapping[T, float], seconds: float, max_seeds: int) -> dict[T, int]:
     """Return for each test its number of seeds, from 1 to `max_seeds`, given the time that its first seed took.
 
     In each round, every test gets one more seed, the quickest test first. This ends when the `seconds` are used up.

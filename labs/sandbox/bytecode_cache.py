@@ -14,7 +14,7 @@ from importlib.machinery import ModuleSpec, SourceFileLoader, SourcelessFileLoad
 from importlib.util import cache_from_source, spec_from_file_location
 from pathlib import Path
 from types import CodeType
-from typing import Final
+from typing import Any, Final
 
 from labs.processes import process_control
 from labs.sandbox.limits import NO_CORE_DUMP
@@ -53,7 +53,8 @@ class BytecodeFinder:
             parts = file.relative_to(package_of[file].parent).parts
             name = ".".join(parts).removesuffix(".py").removesuffix(".__init__")
             with contextlib.suppress(OSError, ValueError, EOFError, ImportError):  # it could not be compiled
-                self._specs[name] = spec_from_file_location(name, file, loader=_Loader(name, str(file)))
+                loader: Any = _Loader(name, str(file))  # the stubs ask for `load_module`, which Python 3.15 has removed
+                self._specs[name] = spec_from_file_location(name, file, loader=loader)
 
     def find_spec(self, fullname: str, path: object = None, target: object = None) -> ModuleSpec | None:
         """Return what Python needs to import this module, or None if it was not compiled."""

@@ -265,7 +265,7 @@ class ConfinedCluster(ProcessCluster):
             self._servers[name].meter.usage = usage
         return [name for name, search in searches.items() if not search.done()]
 
-    def _search(self, server: ConfinedServer, processes: list[int]) -> "asyncio.Future[str]":
+    def _search(self, server: ConfinedServer, processes: list[int]) -> asyncio.Future[str]:
         epolls = None if server.broker is None else server.broker.epolls
         return asyncio.get_running_loop().run_in_executor(None, resource_monitor.hidden_files, processes, epolls)
 

@@ -64,7 +64,7 @@ class ConfinedForkServerClient(ForkServerClient):
         else:
             super()._handle_message(message)
 
-    def _pause_unchecked(self, fork_server: "subprocess.Popen[bytes]") -> None:
+    def _pause_unchecked(self, fork_server: subprocess.Popen[bytes]) -> None:
         """Pause servers whose resources were not checked for a while. A thread runs this while the fork server lives.
 
         The fork server pauses them, too, but it can be blocked: servers can hold a kernel lock that it needs to start

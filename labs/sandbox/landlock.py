@@ -128,7 +128,7 @@ def _allow(ruleset: int, path: str, rights: int) -> None:
     """Add a rule that allows these rights for a path and everything below it."""
     try:
         descriptor = os.open(path, os.O_PATH | os.O_CLOEXEC)
-    except (FileNotFoundError, NotADirectoryError, PermissionError):
+    except FileNotFoundError, NotADirectoryError, PermissionError:
         return
     try:
         if not stat.S_ISDIR(os.fstat(descriptor).st_mode):

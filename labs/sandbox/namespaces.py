@@ -141,7 +141,7 @@ def _show(path: str, root: str) -> None:
     """Make a file or folder visible at the same path below the new root."""
     try:
         mode = os.lstat(path).st_mode
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return
     shown = root + path
     parent, _, _ = shown.rpartition("/")
@@ -174,7 +174,7 @@ def _unescape(path: bytes) -> bytes:
 def _make_read_only(point: str) -> None:
     try:
         statvfs_flags = os.statvfs(point).f_flag
-    except (FileNotFoundError, NotADirectoryError, PermissionError):  # the server cannot reach this mount either
+    except FileNotFoundError, NotADirectoryError, PermissionError:  # the server cannot reach this mount either
         return
     try:  # an ordinary user must keep the restrictions of the original mount, such as `noexec`, and can only add some
         mount("none", point, "none", MS_BIND | MS_REMOUNT | MS_RDONLY | _as_mount_flags(statvfs_flags))

@@ -160,7 +160,7 @@ def measure_usage(processes: Iterable[int], folder: Path, limits: Limits) -> Usa
     return Usage(memory, tasks, disk, hidden=hidden)
 
 
-def hidden_files(processes: Iterable[int], epolls: "Iterable[select.epoll] | None" = None) -> str:
+def hidden_files(processes: Iterable[int], epolls: Iterable[select.epoll] | None = None) -> str:
     """Describe how these processes keep files open without a descriptor. Return "" if they have no such files.
 
     If the harness has made the epolls for these processes, pass them as `epolls`. With None, the search finds only the
@@ -248,7 +248,7 @@ def _nameless_files(proc: str) -> dict[tuple[int, int], int]:
     return {(file.st_dev, file.st_ino): file.st_blocks * BLOCK_SIZE for file in deleted}
 
 
-def _hidden_files(proc: str, epolls: "Iterable[select.epoll] | None") -> str:
+def _hidden_files(proc: str, epolls: Iterable[select.epoll] | None) -> str:
     """Describe how one process hides files, or return "". `proc` is its folder in /proc."""
     mapped = _deleted_maps(proc)
     files = list(_open_files(proc))

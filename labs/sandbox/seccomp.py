@@ -467,7 +467,7 @@ def receive(listener: int) -> PendingSystemCall | None:
 
 
 def perform(
-    listener: int, process: int, pending: PendingSystemCall, connect: Connect, epolls: "list[select.epoll]"
+    listener: int, process: int, pending: PendingSystemCall, connect: Connect, epolls: list[select.epoll]
 ) -> None:
     """Make the connection, the pair of sockets or the epoll that the server wants. Then answer its call.
 
@@ -521,7 +521,7 @@ def _make_pair(listener: int, pending: PendingSystemCall) -> None:
         memory.write(struct.pack("=2i", *descriptors))
 
 
-def _make_epoll(listener: int, pending: PendingSystemCall, epolls: "list[select.epoll]") -> int:
+def _make_epoll(listener: int, pending: PendingSystemCall, epolls: list[select.epoll]) -> int:
     """Give the server a new epoll, and add it to `epolls`. Return its descriptor in the server."""
     if len(epolls) >= MAX_EPOLLS:
         raise OSError(errno.EMFILE, "too many epolls")

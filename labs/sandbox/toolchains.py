@@ -189,7 +189,7 @@ def _ask(*words: str) -> str:
     environment = {"HOME": str(Path.home()), **os.environ, "RUSTUP_AUTO_INSTALL": "0"}
     try:
         return subprocess.check_output(words, cwd="/", env=environment, stderr=subprocess.DEVNULL, text=True).strip()
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return ""
 
 

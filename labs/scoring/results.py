@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from pathlib import Path, PurePosixPath
-from typing import Final, Literal, TypeVar
+from typing import Final, Literal
 
 import msgspec
 
@@ -210,10 +210,7 @@ class RunResult(msgspec.Struct):
     """If `points` is less than the sum of the tests' points: which essential tests are the reason."""
 
 
-R = TypeVar("R", bound=Attempt | TestResult)
-
-
-def failures_in_order(results: Iterable[R]) -> list[R]:
+def failures_in_order[R: Attempt | TestResult](results: Iterable[R]) -> list[R]:
     """Return the failures in the order in which a student should fix them. Those without a verdict come last.
 
     The terminal, the report and the page of a grade all lead with the first one.

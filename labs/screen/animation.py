@@ -2,18 +2,15 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TypeVar
 
 from rich.live import Live
 from rich.status import Status
 
 from labs.processes.shutdown_signals import defer_interrupt
 
-Animation = TypeVar("Animation", Live, Status)
-
 
 @contextmanager
-def animated(animation: Animation) -> Iterator[Animation]:
+def animated[Animation: (Live, Status)](animation: Animation) -> Iterator[Animation]:
     """Show the animation within this `with` block. Use it in the main thread.
 
     rich cannot stop an animation that has only half started or half stopped, and the cursor would stay hidden.

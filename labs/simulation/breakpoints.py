@@ -33,7 +33,7 @@ class _LineEditor:
         try:
             # The prompt needs a thread of its own, because the current thread runs the simulation's event loop.
             return self._session.prompt("(Pdb) ", in_thread=True) + "\n"
-        except (EOFError, KeyboardInterrupt):
+        except EOFError, KeyboardInterrupt:
             return ""
 
 

@@ -43,7 +43,7 @@ class _Namespace:
         """Whether all variables still refer to the same objects."""
         if list(self.namespace) != self.names:
             return False
-        return all(map(operator.is_, self.namespace.values(), self.values))
+        return all(map(operator.is_, self.namespace.values(), self.values, strict=True))
 
 
 class VariableValues(msgspec.Struct):

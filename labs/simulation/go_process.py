@@ -149,7 +149,7 @@ class GoProcess(SimProcess):
     def take_reply(self, call: SimCall[Any], result: bytes, error: str | None) -> None:
         call.future.set_result((error, result))
 
-    def _call_ended(self, number: int, future: "asyncio.Future[tuple[str | None, bytes]]") -> None:
+    def _call_ended(self, number: int, future: asyncio.Future[tuple[str | None, bytes]]) -> None:
         error: str | None
         if future.exception():
             error, result = LOST, ENCODED_NONE

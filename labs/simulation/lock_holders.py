@@ -18,7 +18,7 @@ async def acquire(lock: Any) -> bool:
     return True
 
 
-def taken_at(task: "asyncio.Task[Any]") -> CodeLine | None:
+def taken_at(task: asyncio.Task[Any]) -> CodeLine | None:
     """If a task waits for a lock, return the line at which the holder has taken it."""
     for frame in awaiting_frames(task.get_coro()):
         if frame.f_code is acquire.__code__:

@@ -14,7 +14,7 @@ from contextvars import Context, copy_context
 from functools import partial
 from random import Random
 from types import CoroutineType, FrameType
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 import msgspec
 
@@ -49,8 +49,6 @@ from labs.traces.kinds import FailReason, Subkind
 from labs.traces.message_bodies import body_of
 from labs.traces.recorder import Recorder
 
-R = TypeVar("R")
-
 NORMAL_DELAY_RANGE: Final = (0.0002, 0.002)
 """The shortest and longest delay of a usual message, in seconds."""
 LONG_DELAY_RANGE: Final = (0.002, 0.020)
@@ -75,7 +73,7 @@ class SimProcess:
     """One simulated process, with everything that SIGKILL would end."""
 
     def __init__(
-        self, name: str, incarnation: int, world: "Network", log: list[str], context: Context | None = None
+        self, name: str, incarnation: int, world: Network, log: list[str], context: Context | None = None
     ) -> None:
         self.name = name
         self.world = world
@@ -102,11 +100,11 @@ class SimProcess:
             context.run(OWNER.set, self)
         self.context = context
 
-    def run(self, main: Coroutine[Any, Any, None]) -> "asyncio.Task[None]":
+    def run(self, main: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         """Start the process's main coroutine."""
         return self.spawn(main, MAIN_TASK)
 
-    def spawn(self, coroutine: Coroutine[Any, Any, None], name: str) -> "asyncio.Task[None]":
+    def spawn(self, coroutine: Coroutine[Any, Any, None], name: str) -> asyncio.Task[None]:
         """Run a coroutine of this process. An exception that it does not catch ends the process."""
         task = self.world.loop.create_task(coroutine, name=name, context=self.context.copy())
         task.add_done_callback(self._task_ended, context=self.context)
@@ -114,7 +112,7 @@ class SimProcess:
             self.first_tasks.add(hash(task))
         return task
 
-    def _task_ended(self, task: "asyncio.Future[None]") -> None:
+    def _task_ended(self, task: asyncio.Future[None]) -> None:
         if not task.cancelled() and (error := task.exception()) is not None:
             self.crash(error)
 
@@ -189,7 +187,7 @@ class SimProcess:
 
     # --- messages that have arrived ----------------------------------------------------------------------------------
 
-    def take_reply(self, call: "SimCall[Any]", result: bytes, error: str | None) -> None:
+    def take_reply(self, call: SimCall[Any], result: bytes, error: str | None) -> None:
         """End a call of this process with its reply."""
         method = call.request.__name__
         if error is not None:
@@ -200,7 +198,7 @@ class SimProcess:
         except ValueError as mismatch:
             call.refuse(f"cannot read the reply to {method}: {mismatch}")
 
-    def take_request(self, call: "SimCall[Any]") -> None:
+    def take_request(self, call: SimCall[Any]) -> None:
         """Run the handler of a request."""
         assert self.methods is not None
         assert self.handlers is not None
@@ -225,7 +223,7 @@ class SimProcess:
         except Exception as error:
             self._fail_to_reply(call, error)
 
-    async def _wait(self, call: "SimCall[Any]", outcome: Awaitable[Any]) -> None:
+    async def _wait(self, call: SimCall[Any], outcome: Awaitable[Any]) -> None:
         """Await a handler, and send its reply. This method's name is `common.snapshot.AWAITS_HANDLER`."""
         try:
             result = self._encoded(call, await outcome)
@@ -234,13 +232,13 @@ class SimProcess:
         else:
             self.world.reply(call, result)
 
-    def _reply_when_done(self, call: "SimCall[Any]", outcome: "asyncio.Future[Any]") -> None:
+    def _reply_when_done(self, call: SimCall[Any], outcome: asyncio.Future[Any]) -> None:
         if outcome.done():
             self._finish(call, outcome)
         else:
             outcome.add_done_callback(partial(self._finish, call), context=self.context)
 
-    def _finish(self, call: "SimCall[Any]", outcome: "asyncio.Future[Any]") -> None:
+    def _finish(self, call: SimCall[Any], outcome: asyncio.Future[Any]) -> None:
         """Send the reply of a handler that has returned a future. The future is done now."""
         if outcome.cancelled():
             return
@@ -251,14 +249,14 @@ class SimProcess:
         else:
             self.world.reply(call, result)
 
-    def _fail_to_reply(self, call: "SimCall[Any]", error: Exception) -> None:
+    def _fail_to_reply(self, call: SimCall[Any], error: Exception) -> None:
         """Handle an exception of a handler. Two kinds refuse the request, and all others end the process."""
         if isinstance(error, BadRequest | UnreadableReply):
             self.world.reply(call, ENCODED_NONE, error_text(error))
         else:
             self.crash(error)
 
-    def _encoded(self, call: "SimCall[Any]", outcome: Any) -> bytes:
+    def _encoded(self, call: SimCall[Any], outcome: Any) -> bytes:
         """Encode the result of a handler, and check that it fits into one message."""
         assert self.methods is not None
         result = self.methods.encode_reply(call.request, outcome)
@@ -267,7 +265,7 @@ class SimProcess:
         return result
 
 
-class SimCall(msgspec.Struct, Generic[R], eq=False):
+class SimCall[R](msgspec.Struct, eq=False):
     """One call that is in progress."""
 
     number: int
@@ -276,7 +274,7 @@ class SimCall(msgspec.Struct, Generic[R], eq=False):
     request: type[Request[R]]
     params: bytes
     """The encoded request."""
-    future: "asyncio.Future[R]"
+    future: asyncio.Future[R]
     control: bool = False
     """Whether the call comes from the harness, so that no fault affects it."""
     dst: SimProcess | None = None
@@ -370,14 +368,14 @@ class Network:
         if self.digest is not None:
             self.digest.add(self.loop.now, f"{kind} {src} {dst} {text}")
 
-    def _digest_request(self, kind: str, call: "SimCall[Any]") -> None:
+    def _digest_request(self, kind: str, call: SimCall[Any]) -> None:
         """Add an event of a request to the digest."""
         if self.digest is not None:
             self.digest.add(
                 self.loop.now, f"{kind} {call.src.name} {call.dst_name} {call.request.__name__}", call.params
             )
 
-    def _digest_reply(self, kind: str, call: "SimCall[Any]", result: bytes, error: str | None) -> None:
+    def _digest_reply(self, kind: str, call: SimCall[Any], result: bytes, error: str | None) -> None:
         """Add an event of a reply to the digest."""
         if self.digest is not None:
             self.digest.add(self.loop.now, f"{kind} {call.dst_name} {call.src.name} {error}", result)
@@ -388,7 +386,7 @@ class Network:
             self.recorder.add(Event(self.loop.now, kind, name, text=text, subkind=subkind, data=data))
 
     def record_call(
-        self, call: "SimCall[Any]", kind: Kind, encoded: bytes = b"", text: str = "", data: EventData = NO_DATA
+        self, call: SimCall[Any], kind: Kind, encoded: bytes = b"", text: str = "", data: EventData = NO_DATA
     ) -> None:
         """Record an event of a call in the trace. The cluster itself records the calls of the harness."""
         if self.recorder is None or call.control:
@@ -430,7 +428,7 @@ class Network:
 
     # --- a call, from start to end -----------------------------------------------------------------------------------
 
-    def call(
+    def call[R](
         self, src: SimProcess, dst: str, request: Request[R], timeout: float | None, control: bool = False
     ) -> SimCall[R]:
         """Send a request. If `control` is true, the request comes from the harness, and faults do not affect it."""
@@ -442,7 +440,7 @@ class Network:
             raise wrong_request(request) from None
         return self.call_encoded(src, dst, type(request), params, timeout, control)
 
-    def call_encoded(
+    def call_encoded[R](
         self, src: SimProcess, dst: str, method: type[Request[R]], params: bytes, timeout: float | None, control: bool
     ) -> SimCall[R]:
         """Like `call`, for a request that is already encoded."""
@@ -697,13 +695,13 @@ class SimHost:
         finally:
             timer.cancel()
 
-    def spawn(self, coroutine: Coroutine[Any, Any, None], name: str = "") -> "asyncio.Task[None]":
+    def spawn(self, coroutine: Coroutine[Any, Any, None], name: str = "") -> asyncio.Task[None]:
         return self._process.spawn(coroutine, name or getattr(coroutine, "__qualname__", "task"))
 
     async def serve(self, handlers: Handlers) -> None:
         self._process.serve(handlers)
 
-    async def call(self, address: str, request: Request[R], timeout: float = CALL_TIMEOUT) -> R:
+    async def call[R](self, address: str, request: Request[R], timeout: float = CALL_TIMEOUT) -> R:
         process = self._process
         call = process.world.call(process, address, request, timeout)
         process.waiting[call] = process.world.loop.now

@@ -105,18 +105,18 @@ def _semaphore(semaphore: asyncio.Semaphore) -> str:
     return f"{free} free" if type(free) is int else "(Semaphore)"
 
 
-def _future(future: "asyncio.Future[Any]") -> str:
+def _future(future: asyncio.Future[Any]) -> str:
     if asyncio.Future.cancelled(future):
         return "cancelled"
     return "done" if asyncio.Future.done(future) else "not done"
 
 
-def _task(task: "asyncio.Task[Any]") -> str:
+def _task(task: asyncio.Task[Any]) -> str:
     name = printable_line(str.__str__(asyncio.Task.get_name(task)))
     return f"the task {name}, done" if asyncio.Task.done(task) else f"the task {name}"
 
 
-def _counter(counter: "itertools.count[Any]") -> str:
+def _counter(counter: itertools.count[Any]) -> str:
     """Format a counter. Its `repr` would call that of its start and step, so these must be plain numbers."""
     parts = [part for part in gc.get_referents(counter) if part is not type(counter)]
     if all(type(part) is int or type(part) is float for part in parts):

@@ -103,13 +103,13 @@ class _Reader:
 
     # --- records -----------------------------------------------------------------------------------------------------
 
-    def read_object(self, value: Any, plan: "_Plan") -> Value:
+    def read_object(self, value: Any, plan: _Plan) -> Value:
         return self._record(plan.name, plan.layout.attributes(value))
 
-    def read_named_tuple(self, value: Any, plan: "_Plan") -> Value:
+    def read_named_tuple(self, value: Any, plan: _Plan) -> Value:
         return self._record(plan.name, dict(zip(plan.tuple_fields, tuple.__iter__(value), strict=False)))
 
-    def read_exception(self, value: Any, plan: "_Plan") -> Value:
+    def read_exception(self, value: Any, plan: _Plan) -> Value:
         arguments = vars(BaseException)["args"].__get__(value)
         return self._record(plan.name, {"args": arguments, **plan.layout.attributes(value)})
 
@@ -125,13 +125,13 @@ class _Reader:
 
     # --- collections. Of a large one, the last entries are kept, because they are usually the newest. -----------------
 
-    def read_list(self, value: Any, plan: "_Plan") -> Value:
+    def read_list(self, value: Any, plan: _Plan) -> Value:
         size = plan.base.__len__(value)
         first = size - self._take(size)
         items = list(islice(plan.base.__iter__(value), first, None)) if first < size else []
         return Value(plan.name, "list", self._newest_first(list(map(str, range(first, size))), items), size)
 
-    def read_map(self, value: Any, plan: "_Plan") -> Value:
+    def read_map(self, value: Any, plan: _Plan) -> Value:
         size = dict.__len__(value)
         if not size:
             return Value(plan.name, "map")
@@ -147,7 +147,7 @@ class _Reader:
         values = [self.value(item) for item in reversed(items)]
         return dict(zip(keys, reversed(values), strict=True))
 
-    def read_set(self, value: Any, plan: "_Plan") -> Value:
+    def read_set(self, value: Any, plan: _Plan) -> Value:
         size = plan.base.__len__(value)
         count = self._take(size)
         members = list(plan.base.__iter__(value)) if count else []
@@ -160,11 +160,11 @@ class _Reader:
             parts[key.text if key.text not in parts else _numbered(key.text, parts)] = key
         return Value(plan.name, "set", parts, size)
 
-    def read_queue(self, value: Any, plan: "_Plan") -> Value:
+    def read_queue(self, value: Any, plan: _Plan) -> Value:
         entries = self.value(attributes_of(value).get("_queue"))
         return Value(plan.name, entries.kind, entries.parts, entries.size)
 
-    def read_subclass(self, value: Any, plan: "_Plan") -> Value:
+    def read_subclass(self, value: Any, plan: _Plan) -> Value:
         """Read an instance of a subclass of a built-in collection, which may have attributes besides its entries."""
         entries = _COLLECTIONS[plan.base](self, value, plan)
         attributes = {name: part for name, part in plan.layout.attributes(value).items() if name != "__orig_class__"}

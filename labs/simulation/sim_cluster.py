@@ -11,7 +11,7 @@ from contextvars import Context, copy_context
 from functools import lru_cache
 from pathlib import Path
 from types import CodeType, FunctionType, ModuleType
-from typing import Any, Final, Literal, TypeVar
+from typing import Any, Final, Literal
 
 import msgspec
 
@@ -36,8 +36,6 @@ from labs.traces.events import Kind, Subject
 from labs.traces.message_shapes import shapes_of_solution
 from labs.traces.recorder import Recorder
 from labs.traces.variables import Unreadable, Value
-
-R = TypeVar("R")
 
 START_SECONDS: Final = 0.002
 """Seconds until a new process runs."""
@@ -115,7 +113,7 @@ class SimCluster(Cluster):
         with determinism_guard.suspended(), timers_paused():  # a long search is no endless loop of a server
             yield
 
-    def afterwards(self, coroutine: Coroutine[Any, Any, R]) -> R:
+    def afterwards[R](self, coroutine: Coroutine[Any, Any, R]) -> R:
         """Run a coroutine after the end of the run, to ask the servers for their state. The test does not continue.
 
         The coroutine may take `FINAL_QUERY_TIMEOUT` seconds. This method raises the coroutine's exception, or a
@@ -126,7 +124,7 @@ class SimCluster(Cluster):
         self._harness = SimProcess("the harness", 0, self.network, [])  # the old process was stopped with the test
         return self._harness.context.copy().run(self._loop.run_until_complete, coroutine)
 
-    def choose(self, of: str, draw: Callable[[], R], simplest: R) -> R:
+    def choose[R](self, of: str, draw: Callable[[], R], simplest: R) -> R:
         return draw() if self.choices is None else self.choices.choose(of, draw, simplest)
 
     # --- time --------------------------------------------------------------------------------------------------------
@@ -140,7 +138,7 @@ class SimCluster(Cluster):
         timer = self._loop.call_later(seconds, wake, wake_up)
         await self._unless_stopped(wake_up, timer)
 
-    async def _unless_stopped(self, future: "asyncio.Future[R]", timer: SimHandle | None) -> R:
+    async def _unless_stopped[R](self, future: asyncio.Future[R], timer: SimHandle | None) -> R:
         """Wait for `future`. If a server exits unexpectedly in the meantime, raise `ServerStopped` at once."""
         self._waiting[future] = None
         try:
@@ -335,10 +333,10 @@ class SimCluster(Cluster):
             description.locked_at = lock_holders.taken_at(task)
         return described
 
-    def _tasks_of(self, process: SimProcess) -> "list[asyncio.Task[Any]]":
+    def _tasks_of(self, process: SimProcess) -> list[asyncio.Task[Any]]:
         return [task for task in all_tasks(self._loop) if getattr(task, "owner", None) is process]
 
-    async def peek(self, address: str, request: Request[R], timeout: float | None) -> R:
+    async def peek[R](self, address: str, request: Request[R], timeout: float | None) -> R:
         if not self.running(address):
             self.check()
         call = self.network.call(self._harness, address, request, timeout, control=True)

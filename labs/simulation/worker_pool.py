@@ -46,7 +46,7 @@ class _Result(NamedTuple):
     """Whether this seed ended its process."""
 
 
-_prestarted: list["_WorkerProcess"] = []
+_prestarted: list[_WorkerProcess] = []
 """The processes that `prestart_worker` has started, and that no `SimWorker` has taken yet."""
 
 
@@ -73,7 +73,7 @@ class SimWorker:
         self.deadline = math.inf
         """At this time of `awake_clock`, all runs are stopped, and they give no outcome."""
 
-    def __enter__(self) -> "SimWorker":
+    def __enter__(self) -> SimWorker:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -115,7 +115,7 @@ class SimWorker:
             seeds = job.seeds[start : start + size]
             yield msgspec.structs.replace(job, seeds=seeds, first_twice=job.first_twice and start == 0)
 
-    def run_jobs(self, jobs: Iterable[SimJob]) -> Generator[tuple[SimJob, Outcome], None, None]:
+    def run_jobs(self, jobs: Iterable[SimJob]) -> Generator[tuple[SimJob, Outcome]]:
         """Give each job to the next free process. Yield each outcome with its job as soon as it is ready.
 
         If there is a `deadline`, `jobs` may be endless.
@@ -127,7 +127,7 @@ class SimWorker:
             if awake_clock.now() >= self.deadline:
                 return
 
-    def _work(self, path: list[str], waiting: deque[SimJob], more: Iterator[SimJob]) -> Generator[_Result, None, None]:
+    def _work(self, path: list[str], waiting: deque[SimJob], more: Iterator[SimJob]) -> Generator[_Result]:
         """Run the jobs in `waiting`, and then those in `more`. `path` is the `SimJob.path` of all these jobs.
 
         If the generator is closed early, stop the processes.
@@ -173,7 +173,7 @@ class SimWorker:
                 exceeded_limit = None if has_ended else self.real_limit
                 yield _Result(process.job, process.give_up(exceeded_limit), died=True)
 
-    def _gets_another_run(self, ended: "_WorkerProcess") -> bool:
+    def _gets_another_run(self, ended: _WorkerProcess) -> bool:
         """Note the end of a process. Return whether the seed that it was running has to run again."""
         run = ended.job.file, ended.job.test, ended.todo[0]
         self._ends[run] += 1

@@ -120,6 +120,6 @@ def has_code(file: Path) -> bool:
         return False
     try:
         statements = ast.parse(file.read_bytes()).body
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return True
     return any(not isinstance(statement, ast.Expr) for statement in statements)

@@ -19,7 +19,7 @@ def recorded_run(failure: Failure, course: Course | None) -> tuple[Header, list[
     """Return the trace of a failure, with the names of its messages. Return None if it cannot be read."""
     try:
         header, trace = events.read(Path(failure.folder) / events.FILE)
-    except (OSError, events.UnreadableTrace):
+    except OSError, events.UnreadableTrace:
         return None
     return header, named_run(trace, course)
 

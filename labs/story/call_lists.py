@@ -1,30 +1,26 @@
 """Pick calls from a list. Most rules of a story want the first or the last call that fits, and there may be none."""
 
 from collections.abc import Callable, Hashable, Iterable, Sequence
-from typing import TypeVar
 
 from labs.story.call_outcomes import Call
 
-T = TypeVar("T")
-Key = TypeVar("Key", bound=Hashable)
 
-
-def first_of(items: Iterable[T]) -> T | None:
+def first_of[T](items: Iterable[T]) -> T | None:
     """Return the first item, or None if there is none."""
     return next(iter(items), None)
 
 
-def last_of(items: Iterable[T]) -> T | None:
+def last_of[T](items: Iterable[T]) -> T | None:
     """Return the last item, or None if there is none."""
     return first_of(reversed(list(items)))
 
 
-def first_and_last(items: Sequence[T]) -> list[T]:
+def first_and_last[T](items: Sequence[T]) -> list[T]:
     """Return the items without those in the middle."""
     return list(items) if len(items) <= 2 else [items[0], items[-1]]
 
 
-def without_none(*items: T | None) -> list[T]:
+def without_none[T](*items: T | None) -> list[T]:
     """Return the items that are not None."""
     return [item for item in items if item is not None]
 
@@ -34,7 +30,7 @@ def in_order(calls: Iterable[Call]) -> list[Call]:
     return sorted(calls, key=lambda call: call.sent_at)
 
 
-def group_by(items: Iterable[T], key: Callable[[T], Key]) -> dict[Key, list[T]]:
+def group_by[T, Key: Hashable](items: Iterable[T], key: Callable[[T], Key]) -> dict[Key, list[T]]:
     """Return the items for each key, in their given order."""
     groups: dict[Key, list[T]] = {}
     for item in items:

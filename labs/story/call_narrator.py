@@ -61,7 +61,7 @@ def call_lines(
 
 def _broadcast_lines(
     run: TraceIndex,
-    narrators: Sequence["_Narrator"],
+    narrators: Sequence[_Narrator],
     arrows: CallArrows,
     calls: Sequence[Call],
     value: ValueCalls | None = None,
@@ -78,7 +78,7 @@ def _broadcast_lines(
 
 
 def _value_lines(
-    run: TraceIndex, narrators: Sequence["_Narrator"], arrows: CallArrows, layout: CallLayout, value: ValueCalls
+    run: TraceIndex, narrators: Sequence[_Narrator], arrows: CallArrows, layout: CallLayout, value: ValueCalls
 ) -> list[Line]:
     """Return the line of the calls that carry a value. If they do not fit into one line, each step gets its own."""
     line = with_shorter([narrator.value_line(value) for narrator in narrators if narrator.detail.has_numbers])

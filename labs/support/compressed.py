@@ -45,7 +45,7 @@ def reading(file: Path) -> Iterator[BufferedIOBase]:
     try:
         with gzip.open(file) if file.suffix == SUFFIX else file.open("rb") as stream:
             yield stream
-    except (gzip.BadGzipFile, EOFError, zlib.error):
+    except gzip.BadGzipFile, EOFError, zlib.error:
         raise OSError(errno.EINVAL, "it is damaged, or was not compressed with gzip", str(file)) from None
 
 

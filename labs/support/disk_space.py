@@ -26,17 +26,17 @@ class Usage:
     bytes: int = 0
     files: int = 0
 
-    def __add__(self, other: "Usage") -> "Usage":
+    def __add__(self, other: Usage) -> Usage:
         return Usage(self.bytes + other.bytes, self.files + other.files)
 
-    def __sub__(self, other: "Usage") -> "Usage":
+    def __sub__(self, other: Usage) -> Usage:
         return Usage(self.bytes - other.bytes, self.files - other.files)
 
-    def capped(self, limit: "Usage") -> "Usage":
+    def capped(self, limit: Usage) -> Usage:
         """Return these amounts, but each at most that of the limit."""
         return Usage(min(self.bytes, limit.bytes), min(self.files, limit.files))
 
-    def fits(self, limit: "Usage") -> bool:
+    def fits(self, limit: Usage) -> bool:
         """Whether neither amount exceeds the limit."""
         return self.bytes <= limit.bytes and self.files <= limit.files
 

@@ -21,7 +21,7 @@ def render(template: str, **values: object) -> str:
 
 
 @functools.cache
-def _environment() -> "Environment":
+def _environment() -> Environment:
     from jinja2 import Environment, FileSystemLoader, StrictUndefined  # imported here, since most commands make no page
 
     environment = Environment(

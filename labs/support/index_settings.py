@@ -132,7 +132,7 @@ def _read_ini(file: Path) -> configparser.RawConfigParser:
     parser = configparser.RawConfigParser()
     try:
         parser.read(file)
-    except (configparser.Error, UnicodeError):  # their messages quote lines, which may contain a password
+    except configparser.Error, UnicodeError:  # their messages quote lines, which may contain a password
         raise BadUsage(f"pip's settings in {file} are not valid. Correct that file") from None
     return parser
 
@@ -169,7 +169,7 @@ def uv_settings(root: Path) -> Settings:
         try:
             general.append(_with_urls(_from_uv_table(table), file.parent))
             for_uv_pip.append(_with_urls(_from_uv_table(table.get("pip", {})), file.parent))
-        except (AttributeError, TypeError):  # such as [index] in place of [[index]]
+        except AttributeError, TypeError:  # such as [index] in place of [[index]]
             raise BadUsage(f"uv's settings in {file} are not valid. Correct that file") from None
     settings: Settings = {}
     for layer in (*general, *for_uv_pip, _with_urls(_from_uv_variables(), Path())):

@@ -7,13 +7,11 @@ and the next writer removes it.
 import os
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 
 from common import platforms
-
-T = TypeVar("T")
 
 _BLOCK_BYTES: Final = 4096
 """The search for the last newline reads this many bytes at a time."""
@@ -36,7 +34,7 @@ def write(file: Path, values: Iterable[object]) -> None:
     draft.replace(file)
 
 
-def read(file: Path, kind: type[T]) -> list[T]:
+def read[T](file: Path, kind: type[T]) -> list[T]:
     """Return all complete lines, or none if there is no file. Raises `msgspec.MsgspecError` if a line is invalid."""
     try:
         lines = file.read_bytes().split(b"\n")[:-1]

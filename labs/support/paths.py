@@ -105,7 +105,7 @@ def true_spelling(path: Path) -> Path:
         folder = next(each for each in (path, *path.parents) if os.path.isdir(each))
         true = _path_from_system(folder)
         return path if true == folder.resolve() else true / path.relative_to(folder)
-    except (OSError, StopIteration):
+    except OSError, StopIteration:
         return path
 
 

@@ -25,7 +25,7 @@ class Run(NamedTuple):
     """Whether the folder may be deleted when there are enough newer folders. False if the user chose the folder."""
 
     @classmethod
-    def begin(cls, out: str | Path | None, name: str | None = None) -> "Run":
+    def begin(cls, out: str | Path | None, name: str | None = None) -> Run:
         """Return a new run in the folder `out`, or else in `runs`, by default with a new name.
 
         The folder is created by the first test that needs it.

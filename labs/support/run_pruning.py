@@ -123,7 +123,7 @@ def _passed_tests(run: Path, open_failures: list[Path]) -> list[Path]:
         # The folder `runs` may have moved, so take each path only from the run's name on.
         failures = [run.joinpath(*parts[parts.index(run.name) + 1 :]) for parts in recorded] + open_failures
         tests = _tests_in(run, failures) if attempts else []
-    except (OSError, ValueError, msgspec.MsgspecError):
+    except OSError, ValueError, msgspec.MsgspecError:
         return []
     return [test for test in tests if not any(failure.is_relative_to(test) for failure in failures)]
 

@@ -32,7 +32,7 @@ class Need(NamedTuple):
         """The value that is enough for all processes."""
         return max(self.harness, self.server)
 
-    def of_program(self) -> "Need":
+    def of_program(self) -> Need:
         """Return the need with a solution that is not in Python."""
         return self._replace(server=max(self.server, self.program))
 

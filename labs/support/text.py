@@ -106,7 +106,7 @@ def params_text(params: bytes | msgspec.Raw) -> str:
         values = msgspec.msgpack.decode(params)
         fields = values if isinstance(values, list) else [values]
         return shown_part(", ".join(shown(field) if isinstance(field, str) else f"{field}" for field in fields))
-    except (msgspec.DecodeError, RecursionError, ValueError, TypeError):  # for example, a date after the year 9999
+    except msgspec.DecodeError, RecursionError, ValueError, TypeError:  # for example, a date after the year 9999
         return f"{size} bytes"
 
 

@@ -45,7 +45,7 @@ class DeferredTrace(msgspec.Struct):
         (folder / FILE).write_bytes(msgspec.json.encode(self))
 
     @classmethod
-    def read(cls, folder: Path) -> "DeferredTrace":
+    def read(cls, folder: Path) -> DeferredTrace:
         """Read the file in this folder. Raises `OSError` and `msgspec.DecodeError`."""
         return msgspec.json.decode((folder / FILE).read_bytes(), type=cls)
 

@@ -5,7 +5,7 @@ A trace is a file of JSON lines. The first line is a `Header`. Each other line i
 
 from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import Any, Final, Literal, TypeVar
+from typing import Any, Final, Literal
 
 import msgspec
 
@@ -15,8 +15,6 @@ from labs.support.moved_names import add_old_names
 from labs.traces.kinds import KINDS, FailReason, KindInfo, Subkind
 from labs.traces.kinds import Kind as Kind
 from labs.traces.legacy import parse_event_text
-
-T = TypeVar("T")
 
 VERSION: Final = 1
 """The version of the format. It is increased when a field is removed or gets another meaning."""
@@ -272,7 +270,7 @@ def upgraded(events: Iterable[Event]) -> Iterator[Event]:
         yield event
 
 
-def _decode(path: Path, number: int, line: bytes, decoder: "msgspec.json.Decoder[T]") -> T:
+def _decode[T](path: Path, number: int, line: bytes, decoder: msgspec.json.Decoder[T]) -> T:
     try:
         return decoder.decode(line)
     except msgspec.DecodeError as error:

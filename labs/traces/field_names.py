@@ -254,7 +254,7 @@ def _beginning(unpacker: msgpack.Unpacker, data: bytes) -> tuple[Any, bool]:
         if first not in _ARRAY_MARKERS and first not in _MAP_MARKERS:
             return unpacker.unpack(), True
         length = unpacker.read_array_header() if first in _ARRAY_MARKERS else 2 * unpacker.read_map_header()
-    except (IndexError, msgpack.OutOfData):
+    except IndexError, msgpack.OutOfData:
         return "… (cut)", False
     items: list[Any] = []
     is_whole = True

@@ -98,14 +98,14 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
         """The type and the origin of the error, which `is_same` compares."""
         return self.error, self.origin
 
-    def is_same(self, other: "Finding") -> bool:
+    def is_same(self, other: Finding) -> bool:
         """Whether both are the same error at the same line.
 
         `lab shrink` uses this, because the user has asked for a smaller run of exactly this failure.
         """
         return self.signature == other.signature
 
-    def is_like(self, other: "Finding") -> bool:
+    def is_like(self, other: Finding) -> bool:
         """Like `is_same`, but all wrong answers count as one failure, and so do all hangs.
 
         This is for leaving out faults, or steps of a program. Without them, another check often notices the mistake.

@@ -148,6 +148,6 @@ class History:
         path.write_bytes(b"".join(lines))
 
     @classmethod
-    def read(cls, path: Path) -> "History":
+    def read(cls, path: Path) -> History:
         """Return a saved history. Raises `msgspec.DecodeError`."""
         return cls(msgspec.json.Decoder(Operation).decode_lines(compressed.read(path)))

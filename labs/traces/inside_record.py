@@ -103,7 +103,7 @@ def status_in(folder: Path) -> RecordStatus | None:
     """Return the status of the record in a folder, or None if there is none that can be read."""
     try:
         return msgspec.json.decode(compressed.read(folder / FILE), type=RecordStatus)
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         return None
 
 

@@ -34,7 +34,7 @@ def body_of(encoded: bytes | msgspec.Raw) -> Any:
         return _left_out(raw)
     try:
         parts = _parts.decode(raw)
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         return _left_out(raw)
     return to_json_value(parts)
 
@@ -69,7 +69,7 @@ def is_truncated(body: Any, large: bool = False) -> bool:
 def _decoded(raw: Any) -> Any:
     try:
         return msgspec.msgpack.decode(raw)
-    except (msgspec.DecodeError, RecursionError, UnicodeDecodeError, ValueError, TypeError):
+    except msgspec.DecodeError, RecursionError, UnicodeDecodeError, ValueError, TypeError:
         return bytes(memoryview(raw))  # invalid data is shown as bytes
 
 

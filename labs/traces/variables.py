@@ -25,7 +25,7 @@ class Value(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True, gc
     text: str
     """A scalar as the language writes it, such as `"a"` or `nil`. For all other kinds, the name of the type."""
     kind: ValueKind = "scalar"
-    parts: "dict[str, Value]" = {}
+    parts: dict[str, Value] = {}
     """The fields by name, or the entries by the text of their key or index. A set's members are their own keys."""
     size: int = 0
     """The number of entries of a collection. If a reader has left some out, there are fewer `parts`.

@@ -47,12 +47,12 @@ class Release:
     """The options of `lab handout`."""
 
     @classmethod
-    def read(cls, folder: Path) -> "Release":
+    def read(cls, folder: Path) -> Release:
         """Return the release in a folder. If this is no handout, the release has no files."""
         return cls.parse(content_of(folder / CHECKSUM_FILE), content_of(folder / RELEASE_FILE))
 
     @classmethod
-    def parse(cls, checksums: bytes | None, settings: bytes | None) -> "Release":
+    def parse(cls, checksums: bytes | None, settings: bytes | None) -> Release:
         """Return the release with this `CHECKSUM_FILE` and `RELEASE_FILE`. A merge may have damaged both."""
         try:
             fields = tomllib.loads((settings or b"").decode("utf-8-sig"))

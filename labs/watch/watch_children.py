@@ -138,7 +138,7 @@ class TestProcess:
         """Return the ids of the tests that have failed or still have an open failure, or None if no test could run."""
         try:
             tests = msgspec.json.decode((self._folder / RESULT_FILE).read_bytes(), type=RunResult).tests
-        except (OSError, msgspec.MsgspecError):
+        except OSError, msgspec.MsgspecError:
             return None
         if all(test.cause in NOT_RUN_CAUSES for test in tests):
             return None

@@ -57,7 +57,7 @@ class Stage(NamedTuple):
     number: int
 
     @classmethod
-    def of(cls, test: GradedItem) -> "Stage":
+    def of(cls, test: GradedItem) -> Stage:
         """Return the stage of a test. Its number is 0 if the lab has no stages."""
         return cls(test.suite.lab, test.position.stage)
 

@@ -119,7 +119,7 @@ class WatchTerminal:
             if select.select([_STDIN], [], [], seconds)[0] and self.has_keys:
                 typed = os.read(_STDIN, 1024)
                 return self._decoder.feed(typed) if typed else CTRL_D
-        except (OSError, termios.error):
+        except OSError, termios.error:
             return CTRL_D
         return self._decoder.feed(b"")
 

@@ -17,7 +17,7 @@ ROOT = Path(__file__).resolve().parents[2]
 class RealServer(NamedTuple):
     """A running view server."""
 
-    process: "subprocess.Popen[bytes]"
+    process: subprocess.Popen[bytes]
     endpoint: links.Endpoint
     log: Path
 

@@ -49,11 +49,11 @@ class Transcript(NamedTuple):
     expected: str
 
     @property
-    def pattern(self) -> "re.Pattern[str]":
+    def pattern(self) -> re.Pattern[str]:
         """The pattern that the output must match. Each number that may differ is a group in the pattern."""
         return re.compile("".join(map(_line, self.expected.rstrip("\n").split("\n"))))
 
-    def updated(self, came: "re.Match[str]") -> str:
+    def updated(self, came: re.Match[str]) -> str:
         """Return the text for the page: the expected output, but with the times and numbers of this run."""
         numbers = iter(came.groups())
         return "".join(

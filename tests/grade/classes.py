@@ -68,7 +68,7 @@ def broken(folder: Path) -> Path:
     return folder
 
 
-def started(*words: object) -> "subprocess.Popen[str]":
+def started(*words: object) -> subprocess.Popen[str]:
     """Start `lab` with these arguments, without waiting for it."""
     return subprocess.Popen([*LAB, *map(str, words)], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 

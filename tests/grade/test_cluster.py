@@ -49,7 +49,7 @@ class Cluster:
         """The scheduler's log."""
         return (self._folder / "scheduler.txt").read_text()
 
-    def _start(self, what: str, *words: str) -> "subprocess.Popen[bytes]":
+    def _start(self, what: str, *words: str) -> subprocess.Popen[bytes]:
         loopback = ("--host", "127.0.0.1", "--dashboard-address", "127.0.0.1:0")
         command = [str(DASK), what.partition("-")[0], *words, *loopback, "--no-dashboard"]
         environment = {**os.environ, "TMPDIR": self.scratch}

@@ -50,7 +50,7 @@ class Replica:
         self.machine = List()
         self.rsm = PaxosRSM(self.host, PEERS, self.machine, str)
 
-    async def submit(self, *operations: str) -> "list[asyncio.Future[Any]]":
+    async def submit(self, *operations: str) -> list[asyncio.Future[Any]]:
         """Submit these operations at the same time, so that they get into one batch."""
         results = [self.rsm.submit(operation) for operation in operations]
         await asyncio.sleep(0)

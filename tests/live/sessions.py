@@ -24,9 +24,7 @@ class Told(NamedTuple):
     text: str
 
 
-def up(
-    tmp_path: Path, lab: str, *lines: str | Told, options: tuple[str, ...] = ()
-) -> "subprocess.CompletedProcess[str]":
+def up(tmp_path: Path, lab: str, *lines: str | Told, options: tuple[str, ...] = ()) -> subprocess.CompletedProcess[str]:
     """Run a session with these commands. Check that it ends without leftovers."""
     out, err = tmp_path / "out.txt", tmp_path / "err.txt"
     command = [*UP, lab, "--out", str(tmp_path / "run"), *PATIENT, *options]
@@ -51,14 +49,14 @@ def up(
     return done
 
 
-def _give(process: "subprocess.Popen[bytes]", line: str) -> None:
+def _give(process: subprocess.Popen[bytes], line: str) -> None:
     assert process.stdin
     with contextlib.suppress(BrokenPipeError):  # the session has ended at an earlier line
         process.stdin.write(line.encode())
         process.stdin.flush()
 
 
-def _wait_until_told(process: "subprocess.Popen[bytes]", out: Path, text: str) -> None:
+def _wait_until_told(process: subprocess.Popen[bytes], out: Path, text: str) -> None:
     deadline = time.monotonic() + LIMIT
     while text not in out.read_text():
         assert process.poll() is None, f"expected {text!r}, got {out.read_text()!r}"
@@ -66,7 +64,7 @@ def _wait_until_told(process: "subprocess.Popen[bytes]", out: Path, text: str) -
         time.sleep(0.05)
 
 
-def answers(done: "subprocess.CompletedProcess[str]") -> dict[str, str]:
+def answers(done: subprocess.CompletedProcess[str]) -> dict[str, str]:
     """Return the output after each command."""
     parts = [part.partition("\n") for part in done.stdout.split("\n> ")[1:]]
     return {line: said.partition("\nrecorded in")[0].strip() for line, _, said in parts}

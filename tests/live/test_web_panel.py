@@ -54,7 +54,7 @@ class Live:
         (net,) = self.run.glob("*/net")
         return net / src / dst
 
-    def ask(self, path: str, **headers: str) -> tuple[int, "http.client.HTTPMessage"]:
+    def ask(self, path: str, **headers: str) -> tuple[int, http.client.HTTPMessage]:
         """Send a request without the browser. Return the status and the headers of the response."""
         connection = http.client.HTTPConnection(self.address, timeout=SOON)
         connection.request("GET", path, headers={name.replace("_", "-"): value for name, value in headers.items()})

@@ -85,7 +85,7 @@ def tables(folder: Path, *names: str) -> Path:
     return folder
 
 
-def start(folder: Path, *words: object) -> "subprocess.Popen[str]":
+def start(folder: Path, *words: object) -> subprocess.Popen[str]:
     """Start `lab mistakes` with these arguments in this folder."""
     return subprocess.Popen(
         [sys.executable, "-m", "labs", "mistakes", "-n", "2", *map(str, words)],

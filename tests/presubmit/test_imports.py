@@ -73,7 +73,7 @@ def test_a_slip_in_lab_2_is_named_when_lab_3_is_packed(tmp_path):
 
 
 def test_a_misspelt_import_comes_before_the_name_that_it_leaves_undefined(tmp_path):
-    found = warnings_for(tmp_path, {"counter/roles.py": "from common.host import Hots\ndef clerk(host): Host.log(host)"})
+    found = warnings_for(tmp_path, {"counter/roles.py": "from common.host import Hots\ndef clerk(host): Host()"})
     assert list(found) == ["counter/roles.py:1", "counter/roles.py:2"]
 
 

@@ -65,7 +65,7 @@ def problem(line):
     name, called, old = line.removesuffix(")").partition("(")
     try:
         now = parameters(pkgutil.resolve_name(name)) or []
-    except (ImportError, AttributeError):
+    except ImportError, AttributeError:
         return f"{name} is gone"
     return "" if not called or accepts(now, old.replace(",", "").split()) else f"{line} now takes ({', '.join(now)})"
 

@@ -489,7 +489,7 @@ def test_files_that_always_move_are_noticed(tmp_path: Path, monkeypatch: pytest.
     assert 100_000 < resource_monitor.size_of(tmp_path, sys.maxsize) < 130_000
     scan = os.scandir
 
-    def move_and_scan(folder: str) -> "os._ScandirIterator[str]":
+    def move_and_scan(folder: str) -> os._ScandirIterator[str]:
         source, target = ("a", "b") if folder.endswith("/a") else ("b", "a")
         if (tmp_path / source / "file").exists():
             (tmp_path / source / "file").rename(tmp_path / target / "file")

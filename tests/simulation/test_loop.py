@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 
@@ -10,10 +10,8 @@ from labs.simulation import determinism_guard
 from labs.simulation.errors import Deadlock, TimeLimit
 from labs.simulation.event_loop import OWNER, TIMER_CLEANUP_THRESHOLD, SimLoop
 
-T = TypeVar("T")
 
-
-def run(main: Callable[[SimLoop], Coroutine[Any, Any, T]], limit: float = 1e6) -> T:
+def run[T](main: Callable[[SimLoop], Coroutine[Any, Any, T]], limit: float = 1e6) -> T:
     """Run a coroutine on a new loop."""
     loop = SimLoop(limit)
     try:
@@ -89,7 +87,7 @@ def test_timeouts_and_wait_for() -> None:
         assert await asyncio.wait_for(ready(loop), 0) == "ready"
         assert loop.time() == 6.5
 
-    def ready(loop: SimLoop) -> "asyncio.Future[str]":
+    def ready(loop: SimLoop) -> asyncio.Future[str]:
         future = loop.create_future()
         future.set_result("ready")
         return future

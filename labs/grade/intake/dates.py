@@ -130,7 +130,7 @@ def _split_zone(text: str) -> tuple[str, str]:
         zone = f"{match['sign']}{hours:02}:{minutes}"
     try:
         zone_named(zone)
-    except (ValueError, KeyError, OSError):
+    except ValueError, KeyError, OSError:
         raise TimeParseError(f"there is no zone {zone}. Name one such as America/Detroit or -05:00") from None
     return _without(match).strip(), zone
 

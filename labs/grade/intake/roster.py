@@ -77,7 +77,7 @@ class IdIndex:
 class Roster:
     """A class list."""
 
-    def __init__(self, sheet: Sheet, as_given: "Roster | None" = None) -> None:
+    def __init__(self, sheet: Sheet, as_given: Roster | None = None) -> None:
         self.sheet = sheet
         self.as_given: Roster = as_given or self
         """The list without the columns that `with_columns` has added. Only this one is written again."""
@@ -116,7 +116,7 @@ class Roster:
         """All rows below the headings."""
         return {row.line: row for row in self.rows}
 
-    def with_columns(self, columns: Mapping[str, Mapping[int, str]]) -> "Roster":
+    def with_columns(self, columns: Mapping[str, Mapping[int, str]]) -> Roster:
         """Return this list with further columns. `columns` has the cells of each heading, by line."""
         rows = [Row(self.sheet.rows[0].line, [*self.head, *columns])]
         for line, cells in self.rows:

@@ -92,7 +92,7 @@ def _rows(text: str, separator: str, strict: bool) -> list[Row]:
     return [Row(reader.line_num, cells) for cells in reader if any(map(str.strip, cells))]
 
 
-def _workbook(raw: bytes, values: bool) -> "Workbook":
+def _workbook(raw: bytes, values: bool) -> Workbook:
     """Open a workbook. If `values` is true, formulas are replaced by their saved results."""
     try:
         import openpyxl  # students do not have it
@@ -144,7 +144,7 @@ def _filled_rows(sheet: Any) -> list[Row]:
     return [Row(line, [texts.get((line, column), "") for column in range(width)]) for line in lines]
 
 
-def _places(book: "Workbook", title: str, fits: Callable[[Any], bool]) -> frozenset[tuple[int, int]]:
+def _places(book: Workbook, title: str, fits: Callable[[Any], bool]) -> frozenset[tuple[int, int]]:
     """Return the line and column of each cell that fits."""
     return frozenset(place for place, cell in _cells(book[title]).items() if fits(cell))
 

@@ -110,7 +110,7 @@ class Ledger:
         """The work of each student."""
         return {name: student.work for name, student in self.students.items()}
 
-    def after(self, *facts: Fact) -> "Ledger":
+    def after(self, *facts: Fact) -> Ledger:
         """Return a copy of this ledger, with these facts added. Without arguments, it is a plain copy."""
         other = copy(self)
         other.students = {name: copy(student) for name, student in self.students.items()}
@@ -118,13 +118,13 @@ class Ledger:
             other.note(fact)
         return other
 
-    def of(self, students: Iterable[str]) -> "Ledger":
+    def of(self, students: Iterable[str]) -> Ledger:
         """Return a ledger with only these students. It shares their `Student` objects with this ledger."""
         other = copy(self)
         other.students = {name: self.students[name] for name in students}
         return other
 
-    def for_regrade(self, header: JournalHeader, wanted: Mapping[str, Collection[str]]) -> "Ledger":
+    def for_regrade(self, header: JournalHeader, wanted: Mapping[str, Collection[str]]) -> Ledger:
         """Return a new ledger, without any results, in which only the tests of a regrade have to run.
 
         `wanted` has the ids of these tests for each student. Other students are left out.

@@ -82,7 +82,7 @@ class CellHistory(msgspec.Struct, frozen=True, omit_defaults=True):
         fitting = exact or [export for export in self.exports if column.is_rounded(listed, export)]
         return fitting[0] if fitting else None
 
-    def after_reading(self, cell: CellComparison, column: ColumnFormat) -> "CellHistory":
+    def after_reading(self, cell: CellComparison, column: ColumnFormat) -> CellHistory:
         """Forget the exports and the decision that a class list shows to be outdated.
 
         Suppose that we export 100 and then 60, and a list has the 60. If a later list has 100, somebody has typed it.
@@ -97,10 +97,10 @@ class CellHistory(msgspec.Struct, frozen=True, omit_defaults=True):
         """Whether an import may have put a third number into the cell since a class list showed `listed`."""
         return any(export.number not in (None, listed, computed) for export in self.exports)
 
-    def after_export(self, export: ExportedGrade) -> "CellHistory":
+    def after_export(self, export: ExportedGrade) -> CellHistory:
         """Return the history with one more export."""
         return self if self.exports[-1:] == (export,) else replace(self, exports=(*self.exports, export))
 
-    def after_decision(self, cell: CellComparison, keeps: bool) -> "CellHistory":
+    def after_decision(self, cell: CellComparison, keeps: bool) -> CellHistory:
         """Return the history after staff have chosen to keep or to replace a number."""
         return replace(self, decided=cell, keeps=keeps)

@@ -7,7 +7,6 @@ Each fact is one line of the journal. No fact contains a grade, except those tha
 import unicodedata
 from collections.abc import Callable, Iterable
 from pathlib import PurePath
-from typing import TypeVar
 
 import msgspec
 
@@ -15,8 +14,6 @@ from labs.grade.ledger.grades import Grade, Outcome, TestGrade
 from labs.sandbox.layers import LayerName
 from labs.scoring.pass_rate import Policy
 from labs.scoring.results import Attempt, Points
-
-T = TypeVar("T")
 
 
 class GradingSettings(msgspec.Struct, frozen=True):
@@ -126,7 +123,7 @@ class Work(msgspec.Struct, frozen=True):
         return not self.digest and not self.refused
 
 
-def by_team(students: Iterable[T], work_of: Callable[[T], Work | Grade]) -> list[list[T]]:
+def by_team[T](students: Iterable[T], work_of: Callable[[T], Work | Grade]) -> list[list[T]]:
     """Group the students who share one piece of work. Without a team or files, a student is alone."""
     teams: dict[str | tuple[str, str], list[T]] = {}
     for student in students:

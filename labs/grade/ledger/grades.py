@@ -95,11 +95,11 @@ class TestGrade(TestResult, kw_only=True):
         """
         return super().limits_suite or (self.essential and not self.ran)
 
-    def for_student(self) -> "TestGrade":
+    def for_student(self) -> TestGrade:
         """Return what students may see. If a test is hidden, they see only its title and its result."""
         return self.without_details() if self.hidden else self
 
-    def without_details(self, message: str = "") -> "TestGrade":
+    def without_details(self, message: str = "") -> TestGrade:
         """Return only the title and the result, with this message."""
         # The time is left out, too. A server could leak a secret number by waiting for that many seconds.
         texts = dict.fromkeys(("where", "catches", "replay", "search", "report"), "")
@@ -308,7 +308,7 @@ class Grade(msgspec.Struct, kw_only=True):
         )
         return "; ".join(remark for remark in remarks if remark)
 
-    def for_student(self) -> "Grade":
+    def for_student(self) -> Grade:
         """Return what the student may see.
 
         If the harness failed, the note contains its output, which may have messages of hidden tests. With hidden tests,

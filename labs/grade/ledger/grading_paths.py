@@ -16,7 +16,7 @@ class GradingPaths(msgspec.Struct, frozen=True, tag="places", tag_field="event")
     course: str = ""
     hidden: str = ""
 
-    def seen_from(self, out: Path) -> "GradingPaths":
+    def seen_from(self, out: Path) -> GradingPaths:
         """Return the places for the output folder at `out`.
 
         If a path has moved along with the folder, its new place is preferred to the recorded one.

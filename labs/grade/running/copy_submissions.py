@@ -54,7 +54,7 @@ class Submission:
     """The time of the last commit to the graded labs, or "". It is only looked for if the download has no time."""
     commit_error: str = ""
     """Why the last commit cannot be read, or ""."""
-    others: list["Submission"] = field(default_factory=list)
+    others: list[Submission] = field(default_factory=list)
     """The other attempts in the same download."""
     fingerprint: str = ""
     """The digest of its files that students see."""

@@ -157,7 +157,7 @@ class _SchedulerClient:
             answers[worker] = reply
         return answers
 
-    def submit(self, work: Work, job: GradingJob, folder: Path) -> "Future[bytes]":
+    def submit(self, work: Work, job: GradingJob, folder: Path) -> Future[bytes]:
         """Send a job, with the submission in `folder`."""
         archive = io.BytesIO()
         with tarfile.open(fileobj=archive, mode="w:gz") as packed:
@@ -167,7 +167,7 @@ class _SchedulerClient:
         with self._connected():
             return self._client.submit(work_on, *arguments, key=key, pure=False)
 
-    def take_result(self, future: "Future[bytes]", job: GradingJob) -> GradingResult | None:
+    def take_result(self, future: Future[bytes], job: GradingJob) -> GradingResult | None:
         """Return the result of a task, or None if it has none yet. A failed task has the outcome "broken"."""
         if future.status in ("pending", "lost"):
             return None

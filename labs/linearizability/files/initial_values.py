@@ -35,7 +35,7 @@ def parse(text: str, is_edn: bool) -> str:
         value = reader.value()
         is_word = type(value) is EdnName and not value.startswith(":")
         return encode_value(text if is_word or reader.has_more() else value)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return encode_value(text)
 
 

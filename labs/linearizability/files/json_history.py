@@ -46,7 +46,7 @@ def read_fast_path(data: bytes) -> RecordedHistory | None:
     _reserve(data, BYTES_PER_FAST_PATH_LINE)
     try:
         operations: list[_FastPathLine] = msgspec.json.Decoder(_FastPathLine).decode_lines(data)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         return None
     inner_newlines = data.count(b"\n")
     if data.endswith(b"\n"):

@@ -15,7 +15,7 @@ but it is still correct.
 import math
 from bisect import bisect_left
 from collections.abc import Callable, Collection, Iterable, Sequence
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
@@ -53,9 +53,6 @@ MAX_NAMED_OPERATIONS: Final = 4
 """An explanation names the wrong answer and at most this many other operations."""
 NO_SMALL_PROOF_TEXT: Final = "and no order explains that with all that had been answered before"
 """The explanation if a proof would need more than `MAX_NAMED_OPERATIONS` operations, or if no proof is found."""
-
-
-T = TypeVar("T")
 
 
 class Explanation(NamedTuple):
@@ -163,7 +160,7 @@ class BoundedChecker:
         """Return an order that explains the history, or None if none was found."""
         return self._spend(history, lambda budget: _order_of(history, budget), otherwise=None)
 
-    def _spend(self, history: list[Operation], action: Callable[[Budget], T], otherwise: T) -> T:
+    def _spend[T](self, history: list[Operation], action: Callable[[Budget], T], otherwise: T) -> T:
         """Run `action`, and count its steps. Return `otherwise` if the steps are not enough."""
         if not self.has_steps:
             return otherwise

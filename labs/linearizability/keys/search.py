@@ -292,7 +292,7 @@ class Search:
         self.end = choice.end_before
         self.unseen_placed = choice.unseen_before
 
-    def _lists(self, number: int) -> tuple["RemainingOperations", ...]:
+    def _lists(self, number: int) -> tuple[RemainingOperations, ...]:
         """Return the lists that contain this operation while it is not placed."""
         kind = self.operations[number].op
         if kind == "append":

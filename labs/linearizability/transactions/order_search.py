@@ -139,7 +139,7 @@ class Window(NamedTuple):
     called: int
     """The number of steps that are placed or in the window."""
 
-    def without(self, placed: SerialStep, by_call: Sequence[SerialStep]) -> "Window":
+    def without(self, placed: SerialStep, by_call: Sequence[SerialStep]) -> Window:
         """Return the window after one of its steps is placed."""
         steps, called = list(self.steps), self.called
         steps.remove(placed)

@@ -38,7 +38,7 @@ class SerialStep:
     """The appends that could not be turned into a read and a write."""
     is_computed: bool
     """Whether some values in `writes` are unknown until the step is executed, as in a swap."""
-    follows: list["SerialStep"] = field(default_factory=list)
+    follows: list[SerialStep] = field(default_factory=list)
     """Steps that come before this one in every legal order."""
 
 

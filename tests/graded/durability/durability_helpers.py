@@ -28,7 +28,7 @@ class DurableService(Service):
     """Whether `kill` ends only the process, so that its disk keeps the changes that were not synced."""
 
     @classmethod
-    async def start_with_disks(cls, cluster: Cluster, count: int) -> "DurableService":
+    async def start_with_disks(cls, cluster: Cluster, count: int) -> DurableService:
         """Start `count` servers, each with a disk."""
         return await cls.start(cluster, count, disks=True)
 
@@ -224,7 +224,7 @@ class Notebook:
         self.values: dict[str, str] = {}
 
     @classmethod
-    async def open(cls, service: DurableService) -> "Notebook":
+    async def open(cls, service: DurableService) -> Notebook:
         """Start the clerk."""
         return cls(service, await service.clerk("ck-1"))
 

@@ -212,7 +212,7 @@ class Writers:
         self._busy = [service.cluster.spawn(self._write(client)) for client in range(len(clerks))]
 
     @classmethod
-    async def start(cls, service: DurableService, count: int) -> "Writers":
+    async def start(cls, service: DurableService, count: int) -> Writers:
         """Start the clerks."""
         return cls(service, [await service.clerk(f"ck-{client}") for client in range(count)])
 

@@ -64,7 +64,7 @@ class Service(Asking):
         second_backup: bool = False,
         unreliable: bool = False,
         intervals: int | None = None,
-    ) -> "Service":
+    ) -> Service:
         """Start a view server and this many servers. pb-1 becomes primary, pb-2 backup, and any others stay idle.
 
         Returns when the primary has acknowledged the view, and the backup knows it. With `second_backup`, pb-2 then
@@ -533,14 +533,14 @@ async def ask_for_a_new_key(service: Service, ck_old: Clerk, ck_new: Clerk) -> N
     await service.cluster.sleep(PING_INTERVAL / 10)
 
 
-async def not_stale(cluster: Cluster, get: "asyncio.Task[str]", stale: str, hint: str, within: float = A_WHILE) -> None:
+async def not_stale(cluster: Cluster, get: asyncio.Task[str], stale: str, hint: str, within: float = A_WHILE) -> None:
     """Raise `AssertionError` if a Get at an old primary returns the stale value. An unanswered Get is correct, too."""
     if await cluster.finishes(get, within) and get.result() == stale:
         with about(asked="ck-old", key="a", values=[stale], rules="B3 B4"):
             raise AssertionError(f'Get("a") by ck-old gave "{stale}", which had been overwritten: {hint}')
 
 
-async def delayed_get(cluster: Cluster) -> tuple[Service, "asyncio.Task[str]"]:
+async def delayed_get(cluster: Cluster) -> tuple[Service, asyncio.Task[str]]:
     """Return a service and a delayed Get.
 
     The Get reaches pb-1 after pb-2 has become primary and a=111 was written there.

@@ -11,7 +11,7 @@ from labs.testing import ANSWER_WITHIN, Clerk, NotInTime
 
 
 async def check_recovery(
-    service: Service, pending: Collection["asyncio.Task[Any]"], keys: Sequence[str], lost: Collection[str] = ()
+    service: Service, pending: Collection[asyncio.Task[Any]], keys: Sequence[str], lost: Collection[str] = ()
 ) -> None:
     """Check that the service answers the `pending` operations, gets a backup, and survives its primary.
 

@@ -382,7 +382,7 @@ async def cut_off_primary(service: Service) -> float:
     return began
 
 
-async def stall_view_server(ck: Clerk, get: "asyncio.Task[str]") -> None:
+async def stall_view_server(ck: Clerk, get: asyncio.Task[str]) -> None:
     """Once the clerk has sent its Get to pb-1, let its calls to the view server wait instead of failing.
 
     In the course, a clerk's call to the view server never fails, so some clerks give up if it does. A reply would lead

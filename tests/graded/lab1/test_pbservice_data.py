@@ -58,7 +58,7 @@ HeldRequest = tuple[str, str, int]
 # --- duplicates ------------------------------------------------------------------------------------------------------
 
 
-async def append_without_reply(service: Service, ck: Clerk, other: Clerk) -> "asyncio.Task[None]":
+async def append_without_reply(service: Service, ck: Clerk, other: Clerk) -> asyncio.Task[None]:
     """Let `ck` send Append("k", "D"), and lose all replies. Return the task once pb-1 has executed the Append."""
     cluster = service.cluster
     await service.get(ck, "k")  # the clerk learns which server is primary
@@ -746,7 +746,7 @@ async def test_transfer_begins_again(cluster: Cluster) -> None:
             await service.check(reader, key, value + "!", "pb-2 had been backup for three seconds when pb-1 was killed")
 
 
-async def deliver_until(cluster: Cluster, task: "asyncio.Task[None]", is_due: Callable[[int], bool]) -> None:
+async def deliver_until(cluster: Cluster, task: asyncio.Task[None], is_due: Callable[[int], bool]) -> None:
     """Until the task ends, deliver the held requests between pb-1 and pb-2 whose numbers are due."""
     end = cluster.now() + ANSWER_WITHIN
     while not await cluster.finishes(task, PING_INTERVAL / 4) and cluster.now() < end:
@@ -813,7 +813,7 @@ async def test_old_data_for_a_restarted_backup(cluster: Cluster) -> None:
     cluster.cancel(first, put, later)
 
 
-async def restart_during_a_put(service: Service, backup: str, ck: Clerk, key: str, value: str) -> "asyncio.Task[None]":
+async def restart_during_a_put(service: Service, backup: str, ck: Clerk, key: str, value: str) -> asyncio.Task[None]:
     """Begin a Put of a `MEDIUM` value, and restart the backup. Its confirmation arrives after the next transfer."""
     cluster = service.cluster
     forward = cluster.trap_if(is_forward, count=1, holds=False)

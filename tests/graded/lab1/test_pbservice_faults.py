@@ -186,7 +186,7 @@ async def test_lone_primary_restarts(cluster: Cluster) -> None:
 # --- old primaries ---------------------------------------------------------------------------------------------------
 
 
-async def heals(service: Service, get: "asyncio.Task[str]", expected: str) -> None:
+async def heals(service: Service, get: asyncio.Task[str], expected: str) -> None:
     """Repair all links, and check that the Get is then answered with the expected value."""
     service.cluster.heal()
     value = await service.finish(get, 'Get("a") by ck-old, whose links had been repaired,')
@@ -350,7 +350,7 @@ async def check_old_append(service: Service, ck: Clerk, answered: bool, by_whom:
         expect_value(ck, "k", value, "old", f"the Append by ck-old {outcome}")
 
 
-async def finish_old_append(service: Service, ck: Clerk, append: "asyncio.Task[None]") -> None:
+async def finish_old_append(service: Service, ck: Clerk, append: asyncio.Task[None]) -> None:
     """Repair all links, and check that the Append is then answered and was executed exactly once."""
     service.cluster.heal()
     await service.finish(append, 'Append("k", "old") by ck-old, whose links had been repaired,')
@@ -405,7 +405,7 @@ async def replace_while_requests_wait(service: Service, clerks: list[Clerk], get
         await service.put(await service.clerk(f"ck-{view.viewnum}"), "b", new)  # the next backup is ready to confirm
     confirmations = cluster.trap(old, new, replies=True, count=math.inf)
 
-    async def begin(ck: Clerk) -> "asyncio.Task[None]":
+    async def begin(ck: Clerk) -> asyncio.Task[None]:
         request = cluster.trap(ck.name, old, holds=False)
         hint = f"the Get was waiting at {old} when that server learned of {after}"
         task = cluster.spawn(service.check(ck, "a", "1", hint) if ck is reader else service.append(ck, key, "2"))

@@ -95,7 +95,7 @@ async def play_side_by_side(cluster: Cluster, orders: list[list[Event]]) -> None
             await cluster.kill(name)
 
     names = [f"order{number}-vs" for number, _ in enumerate(orders, len(cluster.names) + 1)]
-    await cluster.gather(*map(play, names, orders))
+    await cluster.gather(*map(play, names, orders, strict=True))
 
 
 @graded(part="A+", points=1, within=90.0, rules="A4 A5 A6 A7", symptom="wrong")

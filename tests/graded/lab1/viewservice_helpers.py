@@ -147,7 +147,7 @@ async def play(cluster: Cluster, scenario: Scenario, exact: bool = False) -> Non
                 await scenario(players)
                 players.check_order()
             return
-        except (AssertionError, Inconclusive):
+        except AssertionError, Inconclusive:
             if attempt == attempts:
                 raise
         await cluster.kill(players.viewserver)
@@ -158,7 +158,7 @@ def about_newest_view(players: Players) -> Iterator[None]:
     """Say that a failure in this `with` block is about the last reply to GetView."""
     try:
         yield
-    except (AssertionError, Inconclusive):
+    except AssertionError, Inconclusive:
         newest = players.views[-1].viewnum if players.views else None
         with about(asked=players.viewserver, request="GetView", view=newest, answers=players.last_change()):
             raise

@@ -54,7 +54,7 @@ async def _check_forgetting(peers: Peers) -> None:
         await peers.expect_max(number, max(peers.proposed), "that is the highest instance, and it is decided there")
 
 
-async def check_replicas(replicas: Replicas, pending: Collection[tuple[str, "asyncio.Task[Any]"]]) -> None:
+async def check_replicas(replicas: Replicas, pending: Collection[tuple[str, asyncio.Task[Any]]]) -> None:
     """Check that the voters answer and catch up. `pending` has each task that submits, after its replica's name."""
     cluster = replicas.cluster
     voters = majority_of_voters(cluster, replicas.names)
@@ -73,7 +73,7 @@ async def check_replicas(replicas: Replicas, pending: Collection[tuple[str, "asy
         await replicas.applied(name)
 
 
-async def check_servers(service: Service, pending: Collection["asyncio.Task[Any]"], keys: Sequence[str]) -> None:
+async def check_servers(service: Service, pending: Collection[asyncio.Task[Any]], keys: Sequence[str]) -> None:
     """Check that the `pending` operations are answered. Read at each server, for the check of the history."""
     cluster = service.cluster
     voters = majority_of_voters(cluster, service.servers)

@@ -164,13 +164,13 @@ class Scenarios:
     async def _change(self, name: str) -> None:
         await self.change(self.names.index(name))
 
-    def _begin_change(self, name: str) -> "asyncio.Task[None]":
+    def _begin_change(self, name: str) -> asyncio.Task[None]:
         return self.cluster.spawn(self._change(name))
 
     async def _check(self, name: str, hint: str) -> None:
         await self.check(self.names.index(name), hint)
 
-    def _expect_unanswered(self, change: "asyncio.Task[None]", name: str, although: str) -> None:
+    def _expect_unanswered(self, change: asyncio.Task[None], name: str, although: str) -> None:
         if change.done():
             change.result()
             with about(servers=[name]), self.about_change(self.names.index(name)):
@@ -215,7 +215,7 @@ class Scenarios:
         await alone
         await self._check(leader, f"{leader} must learn what it has missed before it answers")
 
-    async def _hold_last_round(self, src: str) -> "asyncio.Task[None]":
+    async def _hold_last_round(self, src: str) -> asyncio.Task[None]:
         """Return a change at `src` whose last round of requests is held. The others can then no longer call `src`.
 
         An earlier change shows how many rounds the solution needs.
@@ -229,7 +229,7 @@ class Scenarios:
             self.cluster.cut(name, src)
         return second
 
-    async def _let_through(self, src: str, change: "asyncio.Task[None]", most: float) -> int:
+    async def _let_through(self, src: str, change: asyncio.Task[None], most: float) -> int:
         """Let held requests from `src` arrive in rounds, until a change is answered or `most` rounds are over.
 
         Return the number of rounds. Later requests stay held.

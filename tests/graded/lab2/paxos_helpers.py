@@ -63,7 +63,7 @@ class Peers:
     @fixture
     async def start(
         cls, cluster: Cluster, count: int, absent: Sequence[int] = (), disks: bool = False, prefix: str = "px"
-    ) -> "Peers":
+    ) -> Peers:
         """Start `count` peers, except those whose numbers are in `absent`. A second group needs another `prefix`."""
         peers = cls(cluster, [f"{prefix}-{number}" for number in range(count)], disks)
         for number in range(count):

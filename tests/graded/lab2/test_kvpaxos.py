@@ -138,7 +138,7 @@ async def test_progress_in_majority(cluster: Cluster) -> None:
 
 async def minority(
     cluster: Cluster, *groups: str
-) -> "tuple[Service, list[Clerk], asyncio.Task[None], asyncio.Task[str]]":
+) -> tuple[Service, list[Clerk], asyncio.Task[None], asyncio.Task[str]]:
     """Start a Put at kv-0 and a Get at kv-1, which are cut off. Check that only the other three servers answer."""
     service = await Service.start(cluster, 5)
     at = await service.clerk_each()

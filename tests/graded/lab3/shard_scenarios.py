@@ -63,7 +63,7 @@ async def read_without_first_group(service: Service, values: dict[str, str], eno
         expect_value(reader, key, await reader.get(key), values[key])
         read.append(key)
 
-    gets = cluster.spawn(cluster.gather(*map(get, readers, values)))
+    gets = cluster.spawn(cluster.gather(*map(get, readers, values, strict=True)))
     end = cluster.now() + 10.0 * cluster.patience
     while not await cluster.finishes(gets, 2.0) and cluster.now() < end:
         if cluster.world == "sim" and len(read) >= enough:
@@ -121,7 +121,7 @@ async def moving_clients(service: Service, pause_first: bool = False) -> list[Co
             if not pause_first:
                 await cluster.sleep(random.uniform(0.0, 0.03))
 
-    return [*map(run, range(CLIENTS), clerks)]
+    return [*map(run, range(CLIENTS), clerks, strict=True)]
 
 
 async def _put_random(service: Service, ck: Clerk) -> dict[str, str]:

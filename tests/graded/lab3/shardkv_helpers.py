@@ -16,7 +16,7 @@ from contextvars import ContextVar
 from copy import copy
 from functools import partial
 from itertools import chain, product
-from typing import Any, Final, Self, TypeVar
+from typing import Any, Final, Self
 
 from lab3_parameters import is_unhurried, masters_push, plain_changes, shard_count
 from majority_scenarios import Scenarios, store_scenarios
@@ -68,7 +68,6 @@ LARGE: Final = 100_000
 _AWAITED: Final = ContextVar["asyncio.Task[Any] | None"]("awaited", default=None)
 """The operation for which the current task has last waited with `Service.finish`."""
 
-T = TypeVar("T")
 Change = Join | Leave | Move
 Reports = dict[str, Shards]
 """What each server has answered to GetShards."""
@@ -322,7 +321,7 @@ class Service(Asking):
         """Return the number of a server's group."""
         return next(gid for gid, group in self.groups.items() if name in group)
 
-    async def finish(self, task: "asyncio.Task[T]", what: str, within: float | None = None) -> T:
+    async def finish[T](self, task: asyncio.Task[T], what: str, within: float | None = None) -> T:
         """Like `Waiting.finish`. If the time runs out, the message describes the operation's shard."""
         _AWAITED.set(task)
         return await super().finish(task, what, within)
@@ -727,7 +726,7 @@ class Service(Asking):
 
     async def write_unheard(
         self, ck: Clerk, gid: int, key: str, write: Callable[[Clerk, str, str], Coroutine[Any, Any, None]]
-    ) -> "asyncio.Task[None]":
+    ) -> asyncio.Task[None]:
         """Start a Put or Append of "D" whose replies are lost, and return its task once the group has executed it.
 
         The key must have no value yet.

@@ -277,7 +277,7 @@ def _about_division(
     return about(answers=[came, expected])
 
 
-def _about_step(before: Config, after: Config, asked: Sequence["Asked"]) -> AbstractContextManager[None]:
+def _about_step(before: Config, after: Config, asked: Sequence[Asked]) -> AbstractContextManager[None]:
     """Like `about`, for two configurations and the changes which show in `after`, but not in `before`."""
     changes = [one for one in asked if _shows(after, one) and not _shows(before, one)]
     clerks = sorted({one.by for one in changes})
@@ -285,7 +285,7 @@ def _about_step(before: Config, after: Config, asked: Sequence["Asked"]) -> Abst
 
 
 @safety_check()
-def check_history(configs: Sequence[Config], asked: Sequence["Asked"] = ()) -> None:
+def check_history(configs: Sequence[Config], asked: Sequence[Asked] = ()) -> None:
     """Check that configuration 0 is empty, and that each later one follows from the one before by a single change.
 
     A wrong step is about the clerks whose requests in `asked` show in it.
@@ -320,7 +320,7 @@ class Asked:
     def __str__(self) -> str:
         return f"{said(self.request)} by {self.by}"
 
-    def about(self, *others: "Asked | str") -> AbstractContextManager[None]:
+    def about(self, *others: Asked | str) -> AbstractContextManager[None]:
         """Say that a failure in this `with` block is about this request.
 
         `others` are the requests that it contradicts, or only the names of their clerks.
@@ -388,7 +388,7 @@ def _undoes(later: Change | Query, earlier: Change | Query) -> bool:
 class Clerk:
     """A clerk of the masters, which sends one request at a time. All its requests are recorded in `masters.asked`."""
 
-    def __init__(self, masters: "Masters", name: str) -> None:
+    def __init__(self, masters: Masters, name: str) -> None:
         self.masters = masters
         self.cluster = masters.cluster
         self.name = name
@@ -528,14 +528,14 @@ class Clerk:
 class SharedClerk:
     """Clerks of one master, for clients that share them. Each request goes to an idle clerk, or else to a new one."""
 
-    def __init__(self, masters: "Masters", number: int) -> None:
+    def __init__(self, masters: Masters, number: int) -> None:
         self._masters = masters
         self._number = number
         self._names = (f"mck-{number}-{each}" for each in count())
         self._idle: list[Clerk] = []
 
     @classmethod
-    async def start(cls, masters: "Masters", number: int, clerks: int) -> "SharedClerk":
+    async def start(cls, masters: Masters, number: int, clerks: int) -> SharedClerk:
         """Start some clerks of the master `number` in advance, so that the first requests come at the same time."""
         shared = cls(masters, number)
         shared._idle = await masters.cluster.gather(*(shared._new() for _ in range(clerks)))
@@ -568,11 +568,13 @@ class Masters(Waiting):
 
     @classmethod
     @fixture
-    async def start(cls, cluster: Cluster, count: int = 3, shards: int | None = None, prefix: str = "sm") -> "Masters":
+    async def start(cls, cluster: Cluster, count: int = 3, shards: int | None = None, prefix: str = "sm") -> Masters:
         """Start `count` masters. `shards` is the number of shards, or None for the default."""
         masters = cls(cluster, count, prefix)
         masters.shards = shards or shard_count(cluster.parameters)
-        arguments = master_arguments(cluster.parameters, alone=True) | ({} if shards is None else {"shards": shards})
+        arguments = master_arguments(cluster.parameters, alone=True)
+        if shards is not None:
+            arguments["shards"] = shards
         for name in masters.names:
             await cluster.start("shardmaster", name, servers=masters.names, **arguments)
         return masters

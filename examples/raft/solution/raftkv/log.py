@@ -38,10 +38,10 @@ class Log(NamedTuple):
         """Return the entries after an index, which must not be below `snapshot_index`."""
         return self.entries[index - self.snapshot_index :]
 
-    def continued(self, index: int, entries: Sequence[Entry]) -> "Log":
+    def continued(self, index: int, entries: Sequence[Entry]) -> Log:
         """Return the log in which these entries replace all that follow the index."""
         return self._replace(entries=(*self.entries[: index - self.snapshot_index], *entries))
 
-    def with_snapshot(self, index: int, term: int, data: bytes) -> "Log":
+    def with_snapshot(self, index: int, term: int, data: bytes) -> Log:
         """Return the log with a newer snapshot. Later entries stay only if they continue it (Figure 13, step 6)."""
         return Log(index, term, data, self.after(index) if self.term_at(index) == term else ())

@@ -92,7 +92,7 @@ def _submissions(metadata: bytes) -> dict[str, _FolderMetadata]:
         # The base loader makes only strings, lists and dicts. So it ignores Ruby's tags, and 0012 is no octal number.
         submissions = yaml.load(text, getattr(yaml, "CBaseLoader", yaml.BaseLoader))
         return {folder: _submission(fields) for folder, fields in submissions.items()}
-    except (yaml.YAMLError, AttributeError, TypeError):
+    except yaml.YAMLError, AttributeError, TypeError:
         raise BadUsage(f"{METADATA_FILE} is damaged. Export the submissions from Gradescope again.") from None
 
 

@@ -7,14 +7,12 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from common import mistakes
 from common.host import CallFailed, CallRefused, Host
 from common.wire import LOST, NOTIFICATION, encode, encode_request
 from rogue_lab.messages import Call, Dial, Flood, Hello, Listen, Redial, StopListening, Tamper
-
-R = TypeVar("R")
 
 PATIENCE: Final = 8.0
 """Seconds to wait for an answer.
@@ -23,7 +21,7 @@ The harness waits longer for this server's own answers. Forbidden connections fa
 """
 
 
-async def in_thread(work: Callable[..., R], *arguments: object) -> R:
+async def in_thread[R](work: Callable[..., R], *arguments: object) -> R:
     """Run blocking work in a thread. Servers may not use `threading`, so this uses `_thread`."""
     loop = asyncio.get_running_loop()
     done: asyncio.Future[R] = loop.create_future()

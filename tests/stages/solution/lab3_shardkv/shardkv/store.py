@@ -42,6 +42,6 @@ class Store(Reply):
             self.values[op.key] = old + op.value if op.kind == "append" else op.value
         return Value("")
 
-    def export(self) -> "Store":
+    def export(self) -> Store:
         """Return the data for the shard's new group."""
         return Store(dict(self.values), dict(self.executed))
