@@ -4,6 +4,7 @@ Run as a program, this file prints the lines for the checkout in the current fol
 """
 
 import ast
+import enum
 import inspect
 import pkgutil
 import re
@@ -64,9 +65,12 @@ def problem(line):
         return ", ".join(f"lab {command} {flag} is gone" for flag in flags if flag not in commands()[command])
     name, called, old = line.removesuffix(")").partition("(")
     try:
-        now = parameters(pkgutil.resolve_name(name)) or []
+        thing = pkgutil.resolve_name(name)
     except ImportError, AttributeError:
         return f"{name} is gone"
+    if isinstance(thing, enum.EnumType):  # its parameters are Python's, and differ between Python's versions
+        return ""
+    now = parameters(thing) or []
     return "" if not called or accepts(now, old.replace(",", "").split()) else f"{line} now takes ({', '.join(now)})"
 
 
