@@ -17,9 +17,6 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-24.04, macos-15]
-        dependencies: [newest]
-        include:
-          - {os: ubuntu-24.04, dependencies: oldest}
     runs-on: ${{ matrix.os }}
     timeout-minutes: 20
     steps:
@@ -27,9 +24,8 @@ jobs:
       - uses: actions/setup-python@v7
         with:
           python-version: "3.15"
-      - run: .ci/test-python python ${{ matrix.dependencies }}
+      - run: .ci/test-python python
       - name: Start as a student does, with the exact versions of requirements.txt
-        if: matrix.dependencies == 'newest'
         run: ./lab test viewservice --world sim --seed 1
 
   first-day-on-macos:

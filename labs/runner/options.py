@@ -42,7 +42,7 @@ class _PositiveFloat(click.FloatRange):
         return factor
 
 
-class _Duration(click.ParamType):  # type: ignore[type-arg]  # it takes no type argument before click 8.4
+class _Duration(click.ParamType[float]):
     """A time in seconds, minutes or hours, such as 90, 90s, 5m or 2h. Its value is in seconds."""
 
     name = "time"

@@ -59,13 +59,6 @@ def test_everything_that_the_harness_reads_is_installed(config: configparser.Con
     assert set(files) <= installed
 
 
-@pytest.mark.slow
-def test_the_command_loads_if_the_types_of_click_are_not_generic():
-    """That is so before click 8.4."""
-    code = "import click; click.ParamType.__class_getitem__ = None; import labs.cli"
-    assert subprocess.run([sys.executable, "-c", code], cwd=ROOT, check=False).returncode == 0
-
-
 @pytest.mark.parametrize(("words", "sandbox"), [([], True), (["--no-sandbox"], False)])
 def test_grading_uses_the_sandbox_unless_it_is_turned_off(words, sandbox):
     """Versions of click disagree about the default of a flag that turns something off."""
