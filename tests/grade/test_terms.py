@@ -126,8 +126,9 @@ class Term(Office, RuleBasedStateMachine):
         assert set(re.findall(r"(\w+): the gradebook has", said)) <= self.typed.keys(), "a false alarm"
         while answer := re.search(r"if exactly today's members have it: .*", said):
             said = self.follow(answer[0], None)
-        while answer := re.search(r"(?:if it is for something else|to keep [\d.]+): lab (.*)", said):
-            _, said = self.run(answer[1])  # the laws have just been checked for each answer
+        while answers := re.findall(r"(?:if it is for something else|to keep [\d.]+): lab (.*)", said):
+            # The laws have just been checked for each answer. An answer does not print the other questions again.
+            said = "".join(self.run(answer)[1] for answer in answers)
         assert "Please" not in said or "--dry-run" in line  # a dry run prints no answers
         if "median" in said:
             self.check(said)
@@ -483,3 +484,14 @@ def test_a_term_with_numbers_from_staff():
         term.wrong_test_that_is_fixed_later(0, by_hand=False)
         term.grade_typed_after_an_appeal("cem", keeps=True)
         term.correction("ann", 25, "x", "p")
+
+
+@pytest.mark.slow
+def test_a_term_with_numbers_from_staff_for_a_whole_team():
+    term = Term()
+    with term.stack:
+        term.deadline(Code([3, 2], 3, False), {}, None)
+        term.grade_typed_after_an_appeal("ann", keeps=True)
+        term.grade_typed_after_an_appeal("bob", keeps=True)
+        term.staff_correct_the_files("ann", Code([], 4, False), None)
+        term.option_of_the_last_lab("--late-days 0")
