@@ -28,7 +28,7 @@ TRUSTS_ITSELF_AS_PRIMARY = Edit(
 OPERATIONS_MAY_WAIT = (
     Edit(
         SERVER,
-        'def operation(self, request: Read | Write) -> "NotPrimary | asyncio.Future[Outcome]":',
+        "def operation(self, request: Read | Write) -> NotPrimary | asyncio.Future[Outcome]:",
         "async def operation(self, request: Read | Write) -> Outcome:",
     ),
     Edit(SERVER, "return outcome", "return await outcome"),
@@ -546,7 +546,7 @@ FORWARDING = [
         (
             Edit(
                 SERVER,
-                'def operation(self, request: Read | Write) -> "NotPrimary | asyncio.Future[Outcome]":',
+                "def operation(self, request: Read | Write) -> NotPrimary | asyncio.Future[Outcome]:",
                 "async def operation(self, request: Read | Write) -> Outcome:",
             ),
             Edit(
