@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import traceback
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Final, NoReturn
@@ -115,6 +116,8 @@ class Jail:
     def enter(self) -> None:
         """Let a new server import the submission. The fork server is not confined, so it must never call this."""
         tempfile.tempdir = None  # Python remembers the fork server's folder, but the server has its own TMPDIR
+        # To describe a missing module, Python lists each folder of `sys.path`. It crashes on a forbidden one.
+        traceback._find_incompatible_extension_module = lambda _: None  # type: ignore[attr-defined]
         if self.settings.libraries is not None:
             emulation.restrict(self.settings.libraries, self.settings.readable)
         sys.path[:0] = self._module_path

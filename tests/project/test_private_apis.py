@@ -10,6 +10,7 @@ import gc
 import os
 import random
 import sys
+import traceback
 import warnings
 from collections import namedtuple
 from contextlib import closing
@@ -69,6 +70,11 @@ def test_task_log_destroy_pending_decides_whether_an_abandoned_task_is_reported(
     start(loop, wait_for(loop.create_future()))._log_destroy_pending = is_logged
     gc.collect()
     assert bool(reports) == is_logged
+
+
+def test_traceback_asks_one_function_about_the_files_of_a_missing_module(monkeypatch):
+    monkeypatch.setattr(traceback, "_find_incompatible_extension_module", lambda name: f"{name}.so")
+    assert "gone.so" in traceback.format_exception_only(ModuleNotFoundError("missing", name="gone"))[0]
 
 
 def test_set_running_loop_changes_the_running_loop(loop):
