@@ -148,7 +148,8 @@ def _show(path: str, root: str) -> None:
     if not os.access(parent, os.F_OK):
         os.makedirs(parent)
     if stat.S_ISLNK(mode):
-        os.symlink(os.readlink(path), shown)
+        if not os.path.lexists(shown):
+            os.symlink(os.readlink(path), shown)
         return
     if not os.access(shown, os.F_OK):  # it may be inside a folder that is already shown
         if stat.S_ISDIR(mode):

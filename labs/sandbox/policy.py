@@ -278,9 +278,16 @@ def readable_paths(other_labs: Iterable[str] = ()) -> Iterator[Path]:
 
     These are Python, other programs, and our package `common`. All our other files are hidden.
     """
-    programs = [Path(path) for path in (*SYSTEM_FOLDERS, sys.prefix, sys.base_prefix)]
+    programs = [*map(Path, SYSTEM_FOLDERS), *_with_link_targets(sys.prefix), *_with_link_targets(sys.base_prefix)]
     settings = [Path("/etc", name) for name in ETC_FILES]
     yield from _without_ours([*programs, *settings, packages_folder() / "common"], other_labs)
+
+
+def _with_link_targets(path: str) -> Iterator[Path]:
+    """Yield a path and all to which it leads as a link. Uv and pyenv can install Python behind a link."""
+    yield Path(path)
+    if os.path.islink(path):
+        yield from _with_link_targets(os.path.normpath(Path(path).parent / os.readlink(path)))
 
 
 def is_inside(path: Path, folders: Iterable[Path | str]) -> bool:

@@ -51,7 +51,7 @@ from labs.support import awake_clock
 from labs.support.exit_status import BadUsage
 from labs.support.files import remove_tree
 from labs.support.text import printable
-from tests.commands import ROOT, lab
+from tests.commands import ROOT, lab, python
 from tests.grade.classes import until
 
 Offered = dict[str, layers.Layer]
@@ -732,6 +732,18 @@ def test_other_environments_of_conda_are_hidden(tmp_path: Path, monkeypatch: pyt
     monkeypatch.setattr(sys, "prefix", str(tmp_path / "envs/ours"))
     found = {path for path in policy.readable_paths() if path.is_relative_to(tmp_path)}
     assert found == {tmp_path / "lib", tmp_path / "envs/ours"}
+
+
+@pytest.mark.slow
+def test_the_layers_work_with_a_python_behind_links(tmp_path):
+    (tmp_path / "3.15").symlink_to(sys.base_prefix)
+    (tmp_path / "newest").symlink_to("3.15")
+    found = [
+        python("-m", "labs.sandbox.feature_detection", tmp_path, **variables).stdout
+        for variables in ({}, {"PYTHONHOME": str(tmp_path / "newest")})
+    ]
+    assert '"works":true' in found[0]
+    assert found[1] == found[0]
 
 
 @pytest.mark.parametrize("handed_in", ["eve", "eve/lab"])
