@@ -12,10 +12,7 @@ from common.task_bugs import PREFIX, SEPARATOR
 
 ERROR_HINTS: Final = {
     r"readonly attribute\n.*\bdataclass\b": "Remove @dataclass: a Request, Reply or Record does not need it.",
-    r"'(Lock|Condition|Semaphore)' object does not support the context manager": "Write `async with`, not `with`.",
-    r"can't be used in 'await' expression|object can't be awaited": (
-        "Remove this `await`, or define the function with `async def`."
-    ),
+    r"object can't be awaited": "Remove this `await`, or define the function with `async def`.",
     r"a coroutine was expected, got <(bound method|function)": "Call the function, as in host.spawn(self.work()).",
     r"'coroutine' object (has no attribute|is not)": "Put `await` before the call that returned this value.",
     r"expected a method that this server has": "Add a handler for this request to the receiver's host.serve({…}).",

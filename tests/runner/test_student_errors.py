@@ -357,7 +357,7 @@ COMMON_ERRORS: Final = [
             with self.async_lock:  # here
                 return self.view
         """,
-        "`async with`",
+        "'async with'",
     ),
     Error(
         "await of a plain function",

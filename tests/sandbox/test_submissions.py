@@ -300,7 +300,7 @@ def test_modules_are_compiled_for_the_servers_but_links_are_not_followed(worksho
     submission = make_submission(workshop)
     (submission / "lab1_pbservice/stolen.py").symlink_to(ROOT / "lab2_kvpaxos/roles.py")
     with (submission / "lab1_pbservice/roles.py").open("a") as roles:
-        roles.write("\nimport os\nraise SystemExit(os.listdir(os.path.dirname(__cached__)))\n")
+        roles.write("\nimport os\nraise SystemExit(os.listdir(os.path.dirname(__spec__.cached)))\n")
     message = why_stopped(submission, "", offered)
     assert "'roles.cpython" in message
     assert "stolen" not in message
