@@ -161,31 +161,20 @@ def _forbidden(original: Callable[..., Any], what: str, alternative: str) -> Cal
     return function
 
 
-class _GuardedType(type):
-    """Lets `isinstance` treat a guarded class and Python's own, its base, as the same type."""
+class _DatetimeType(type):
+    """Lets `isinstance` treat the guarded `datetime` and Python's own as the same type."""
 
     def __instancecheck__(cls, instance: object) -> bool:
-        return isinstance(instance, cls.__bases__)
+        return isinstance(instance, _datetime)
 
     def __subclasscheck__(cls, subclass: type) -> bool:
-        return issubclass(subclass, cls.__bases__)
+        return issubclass(subclass, _datetime)
 
 
-_date = datetime.date
 _datetime = datetime.datetime
 
 
-class _GuardedDate(datetime.date, metaclass=_GuardedType):
-    def __new__(cls, *arguments: Any, **options: Any) -> Any:
-        return _date(*arguments, **options)
-
-    @classmethod
-    def today(cls) -> Any:
-        forbid("date.today()", USE_NOW)
-        return _date.today()
-
-
-class _GuardedDatetime(datetime.datetime, metaclass=_GuardedType):
+class _GuardedDatetime(datetime.datetime, metaclass=_DatetimeType):
     def __new__(cls, *arguments: Any, **options: Any) -> Any:
         return _datetime(*arguments, **options)
 
@@ -200,7 +189,6 @@ class _GuardedDatetime(datetime.datetime, metaclass=_GuardedType):
         return _datetime.utcnow()
 
 
-_GuardedDate.__name__ = _GuardedDate.__qualname__ = "date"
 _GuardedDatetime.__name__ = _GuardedDatetime.__qualname__ = "datetime"
 
 
@@ -224,7 +212,6 @@ def _replacements() -> Iterator[tuple[Any, str, Any]]:
     yield time, "sleep", _forbidden(time.sleep, "time.sleep()", USE_SLEEP)
     yield threading.Thread, "start", _forbidden(threading.Thread.start, "a thread", USE_SPAWN)
     yield _thread, "start_new_thread", _forbidden(_thread.start_new_thread, "a thread", USE_SPAWN)
-    yield datetime, "date", _GuardedDate
     yield datetime, "datetime", _GuardedDatetime
     for name in random.__all__:
         function = getattr(random, name)

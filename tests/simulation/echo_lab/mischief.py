@@ -63,7 +63,7 @@ def imported_date_and_time(host: Host) -> None:
 
 @misdeed
 def today(host: Host) -> None:
-    datetime.date.today()  # marked
+    datetime.datetime.today()  # marked
 
 
 @misdeed
