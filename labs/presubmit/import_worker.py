@@ -23,6 +23,8 @@ from typing import ClassVar, Final
 import msgspec
 
 from common import main as common_main
+from common.checks import check_request
+from common.wire import Request, reply_type
 from labs.presubmit import Discrepancy
 from labs.presubmit.import_graph import SourceModule
 from labs.presubmit.worker_protocol import ImportReport
@@ -66,6 +68,9 @@ class _Trial:
             for statement in _deferred_imports(SourceModule(file)):
                 with self._attempt():
                     exec(compile(ast.Module([statement], []), file, "exec"), dict(vars(module)))
+        for request in Request.__subclasses__():
+            with self._attempt():
+                _evaluate_fields(request)
         added = vars(builtins).keys() - _BUILTINS
         names = {os.path.relpath(file, self._folder): {*vars(module), *added} for file, module in _Loader.imported}
         return ImportReport(self._errors, names)
@@ -107,6 +112,15 @@ class _Trial:
             if Path(file).is_relative_to(self._folder):
                 return f"{os.path.relpath(file, self._folder)}:{line}"
         return f"{self._package}/roles.py:1"
+
+
+def _evaluate_fields(request: type[msgspec.Struct]) -> None:
+    """Raise `NameError` if a field of this request or its reply has an undefined type."""
+    try:
+        check_request(request, reply_type(request))
+    except TypeError as error:  # its other causes matter only if a server uses this request
+        if isinstance(error.__context__, NameError):
+            raise error.__context__ from None
 
 
 def _deferred_imports(module: SourceModule) -> list[ast.stmt]:

@@ -19,7 +19,7 @@ SLIPS = {
     "silenced": "# ruff: noqa\ndef f(): return Sequence",
     "for_checkers": "def f():\n return Path()\nimport typing\nif typing.TYPE_CHECKING: from pathlib import Path",
     "after_star": "from math import *\ndef f(): return frozenlist([pi])",
-    "field": "import msgspec\nclass A(msgspec.Struct): a: int = Missing",
+    "field": "from common.wire import Request\nclass Ask(Request[int]): keys: list[Missing]",
     "lazy": "\nlazy from . import gone\ndef f(): return gone",
 }
 """Modules with a mistake in line 2."""
