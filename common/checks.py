@@ -6,6 +6,7 @@ reply that it cannot decode.
 
 import re
 import sys
+from annotationlib import Format
 from collections.abc import Callable, Iterator
 from functools import cache
 from inspect import iscoroutine, isfunction, ismethod, signature
@@ -58,7 +59,7 @@ def check_handler(request: type[msgspec.Struct], handler: Any) -> None:
     if _has_one_parameter(handler):
         return
     try:
-        signature(handler).bind(None)
+        signature(handler, annotation_format=Format.FORWARDREF).bind(None)
     except TypeError:
         name = getattr(handler, "__qualname__", handler)
         raise TypeError(f"{name} handles {request.__name__}, so it needs one parameter, the request") from None

@@ -26,6 +26,7 @@ import json
 import os
 import re
 import sys
+from annotationlib import Format
 from collections.abc import Awaitable, Callable
 from datetime import datetime
 from pathlib import Path
@@ -87,7 +88,7 @@ def find_role(package: str, role: str, arguments: dict[str, Any]) -> Role:
     if role not in roles:
         raise BadUsage(f"{package}.roles has no {role!r} in ROLES, only {', '.join(sorted(roles))}")
     try:
-        inspect.signature(roles[role]).bind(None, **arguments)
+        inspect.signature(roles[role], annotation_format=Format.FORWARDREF).bind(None, **arguments)
     except TypeError as error:
         raise BadUsage(f"ROLES[{role!r}] in {package}.roles: {error}") from None
     return roles[role]

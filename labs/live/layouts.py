@@ -1,6 +1,7 @@
 """A lab's layout: the cluster that `lab up` starts, and the lab's own commands. See `docs/authors/layouts.md`."""
 
 import inspect
+from annotationlib import Format
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -100,7 +101,7 @@ def load_layout(
     `groups` are the sizes that the user has asked for, if any. If `disks` is true, every server has a disk.
     """
     suite, make_layout = _find(course, name)
-    accepted_arguments = inspect.signature(make_layout).parameters
+    accepted_arguments = inspect.signature(make_layout, annotation_format=Format.FORWARDREF).parameters
     sizes = {}
     if servers is not None:
         sizes["servers"] = servers

@@ -4,11 +4,12 @@ import asyncio
 import importlib
 import inspect
 import sys
+from annotationlib import Format
 from collections import defaultdict
 from collections.abc import AsyncIterator, Callable, Coroutine, Mapping
 from contextlib import asynccontextmanager
 from contextvars import Context, copy_context
-from functools import lru_cache
+from functools import lru_cache, partial
 from pathlib import Path
 from types import CodeType, FunctionType, ModuleType
 from typing import Any, Final, Literal
@@ -44,7 +45,7 @@ DISK_ACCESS_SECONDS: Final = 0.0001
 FINAL_QUERY_TIMEOUT: Final = 10.0
 """After a run, the harness may ask the servers for their state. This is the time limit in virtual seconds."""
 
-_signature = lru_cache(inspect.signature)
+_signature = lru_cache(partial(inspect.signature, annotation_format=Format.FORWARDREF))
 
 
 class SimCluster(Cluster):
