@@ -18,7 +18,7 @@ from contextlib import contextmanager
 from importlib import machinery
 from pathlib import Path
 from types import ModuleType, UnionType
-from typing import ClassVar, Final
+from typing import Any, ClassVar, Final
 
 import msgspec
 
@@ -114,7 +114,7 @@ class _Trial:
         return f"{self._package}/roles.py:1"
 
 
-def _evaluate_fields(request: type[msgspec.Struct]) -> None:
+def _evaluate_fields(request: type[Request[Any]]) -> None:
     """Raise `NameError` if a field of this request or its reply has an undefined type."""
     try:
         check_request(request, reply_type(request))
