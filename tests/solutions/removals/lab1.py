@@ -1,0 +1,3 @@
+"""The situations of lab 1."""
+
+SITUATIONS = []

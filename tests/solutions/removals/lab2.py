@@ -1,0 +1,3 @@
+"""The situations of lab 2."""
+
+SITUATIONS = []

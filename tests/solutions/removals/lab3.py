@@ -1,0 +1,3 @@
+"""The situations of lab 3."""
+
+SITUATIONS = []
