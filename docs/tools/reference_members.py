@@ -44,7 +44,7 @@ MEMBERS: Final = {
         "is_awake free_clerk ask launch"
     ),
     "StorePlayer": "keys draw_large_values draw_operation do",
-    "Swarm": "random pick chance rounds",
+    "Swarm": "random pick chance rounds with_extras",
     "Episode": "step trap meanwhile named name is_outage catches in_words",
     "Step": "caller callee method is_reply number",
     "ServerDisk": "syncs size has_failed unsynced has_unsynced_names keep_all keep_only flip_bit_of",

@@ -6,6 +6,7 @@ The invariant is that of a sweep: a fault only loses, delays or repeats messages
 import asyncio
 from collections import Counter
 from collections.abc import Sequence
+from random import Random
 from typing import Final, Literal
 
 from labs.cluster import Cluster
@@ -20,6 +21,8 @@ Ending = Literal["in_order", "reversed", "only_oldest", "lost"]
 
 MAX_COPIES: Final = 40
 """At most this many late requests or copies arrive at the end of a fault: the oldest and the newest ones."""
+SLOW_SHARE: Final = 0.15
+"""The share of the kinds of message that one `SlowMessages` delays."""
 
 _BEGINNINGS: Final[dict[FaultKind, str]] = {
     "partition": "Cut the links from {caller} to {callee}, in both directions.",
@@ -125,3 +128,32 @@ class LinkFault:
         if self._kind in ("copy", "late") and len(kept) > MAX_COPIES:
             return kept[: MAX_COPIES // 2] + kept[-MAX_COPIES // 2 :]
         return kept
+
+
+class SlowMessages:
+    """Delays each message of some kinds, from when this object is made until `end`.
+
+    A kind is a method on one link, in one direction. If all messages were slow, they would keep their usual order. But
+    if only the Accepts from px-0 to px-1 are, whole agreements happen while one of them is under way.
+    """
+
+    def __init__(self, cluster: Cluster, limit: float, selection: int) -> None:
+        """Each delay is at most `limit` seconds. The number `selection` alone decides which kinds are slow."""
+        self.limit = limit
+        self._cluster = cluster
+        self._selection = selection
+        self._randoms: dict[str, Random | None] = {}
+        """For each kind that has been sent, the source of its delays, or None if it is not slow."""
+        self._trap = cluster.trap_if(self._delay_if_slow)
+
+    def _delay_if_slow(self, message: Message) -> bool:
+        kind = f"{self._selection} {message.src} {message.dst} {message.method} {message.is_reply}"
+        if kind not in self._randoms:
+            self._randoms[kind] = self._cluster.random_of(kind) if Random(kind).random() < SLOW_SHARE else None
+        if random := self._randoms[kind]:
+            message.delay(self.limit * random.random() ** 2)  # most delays are far below the limit
+        return False  # catch nothing, so that other faults still get the message
+
+    def end(self) -> None:
+        """Delay no more messages. Those that are under way still take up to `limit` seconds."""
+        self._trap.close()

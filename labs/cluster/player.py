@@ -15,7 +15,7 @@ from typing import Any, Final, Literal, NamedTuple
 from labs.cluster import Clerk, Cluster, NotInTime, programs
 from labs.cluster.episode_trap import BLOCKED_AFTER_SECONDS, REACTION_SECONDS
 from labs.cluster.grading import fixture
-from labs.cluster.lasting_faults import Cuts, Ending, FaultKind, LinkFault, Scope, describe_fault
+from labs.cluster.lasting_faults import Cuts, Ending, FaultKind, LinkFault, Scope, SlowMessages, describe_fault
 from labs.cluster.programs import ProgramStep, Swarm, step
 from labs.cluster.sweep import Stage
 from labs.cluster.traps import Message
@@ -43,8 +43,8 @@ class _ActiveFault(NamedTuple):
 class Player(Stage, ABC):
     """The steps of a generated scenario. Subclass it, and add the step `start` and your service's operations.
 
-    Make the player before any server starts. It has the steps that all services share: lasting faults of links, deaths,
-    restarts and pauses.
+    Make the player before any server starts. It has the steps that all services share: lasting faults of links, slow
+    messages, deaths, restarts and pauses.
     """
 
     roles: Mapping[str, str] = MappingProxyType({})
@@ -66,6 +66,8 @@ class Player(Stage, ABC):
         """The servers that were killed, each with the time of its latest death."""
         self._paused: list[str] = []
         self._faults: list[_ActiveFault] = []
+        self._slow_messages: list[SlowMessages] = []
+        self._last_restarted = ""
         self._cuts = Cuts(cluster)
 
     @abstractmethod
@@ -178,8 +180,13 @@ class Player(Stage, ABC):
     async def _end_all_faults(self) -> None:
         while self._paused:
             self.cluster.resume(self._paused.pop())
+        longest_delay = sum(each.limit for each in self._slow_messages)
+        while self._slow_messages:
+            self._slow_messages.pop().end()
         while self._faults:
             await self._faults.pop(0).fault.end("in_order")
+        if longest_delay:
+            await self.cluster.sleep(longest_delay)
         await self.cluster.gather(*(self.is_answered(name, LAST_ANSWER_SECONDS) for name in self.clerks))
         for name in self.clerks:
             self._direct(name, self.servers)
@@ -237,24 +244,47 @@ class Player(Stage, ABC):
             await self.cluster.sleep(2 * REACTION_SECONDS)
 
     @step
+    async def slow(self, seconds: float, selection: int) -> None:
+        """Delay some kinds of message by up to `seconds` each, until the end. Each `selection` has other kinds."""
+        self.say(f"From now on, delay some kinds of message by up to {seconds:g} s.")
+        self._slow_messages.append(SlowMessages(self.cluster, seconds, selection))
+
+    @step
     async def kill(self, role: str) -> None:
         """Kill a server, if `may_kill` allows it."""
-        await self._kill(role, "Kill")
+        if name := await self._victim(await self.names_of(role)):
+            self.say(f"Kill {self._describe(role, [name])}.")
+            await self._kill(name)
 
     @step
     async def restart(self, role: str) -> None:
         """Like `kill`, and start the server again at once."""
-        if name := await self._kill(role, "Kill and restart"):
-            await self.launch(self.cluster.restart(name))
+        if name := await self._victim(await self.names_of(role)):
+            self.say(f"Kill and restart {self._describe(role, [name])}.")
+            await self._kill_and_restart(name)
 
-    async def _kill(self, role: str, verb: str) -> str:
-        for name in filter(self.is_awake, await self.names_of(role)):
+    @step
+    async def restart_again(self) -> None:
+        """Like `restart`, for the server that such a step has restarted last, whatever role it has now."""
+        if name := await self._victim([self._last_restarted]):
+            self.say(f"Kill and restart {name} again.")
+            await self._kill_and_restart(name)
+
+    async def _victim(self, names: Sequence[str]) -> str:
+        """Return the first of these servers that a step may kill, or ""."""
+        for name in filter(self.is_awake, names):
             if await self.may_kill(name):
-                self.say(f"{verb} {self._describe(role, [name])}.")
-                self.killed[name] = self.cluster.now()
-                await self.cluster.kill(name)
                 return name
         return ""
+
+    async def _kill(self, name: str) -> None:
+        self.killed[name] = self.cluster.now()
+        await self.cluster.kill(name)
+
+    async def _kill_and_restart(self, name: str) -> None:
+        self._last_restarted = name
+        await self._kill(name)
+        await self.launch(self.cluster.restart(name))
 
     @step
     async def pause(self, role: str) -> None:

@@ -19,6 +19,8 @@ ProgramStep = tuple[str | int | float, ...]
 _Seconds = Annotated[float, msgspec.Meta(ge=0, le=60)]
 
 SEPARATOR: Final = "/"
+QUIET_SECONDS: Final = 30
+"""The length of a long wait. Timers expire meanwhile, and idle replicas fill their logs."""
 _WORD: Final = r"[\w.-]+"
 _NAME: Final = re.compile(rf"start(:{_WORD})*(/{_WORD}(:{_WORD})*)*")
 
@@ -126,6 +128,23 @@ class Swarm:
             while endings and self.chance(0.5 if rounds_left else 0.9):
                 yield endings.pop()
                 yield from probe(self)
+
+    def with_extras(self, steps: Iterable[ProgramStep]) -> list[ProgramStep]:
+        """Return these steps, which follow `start`. In some programs, add slow messages, restarts or a long wait.
+
+        Only a server that one of the steps restarts is restarted again, so a course without restarts gets none.
+        """
+        program = list(steps)
+        restarts = [index for index, (method, *_) in enumerate(program) if method == "restart"]
+        if restarts and self.chance(0.4):
+            first = self.random.choice(restarts) + 1
+            for _ in range(self.pick(1, 1, 2)):
+                program.insert(first + self.pick(0, 0, 1, 3), ("restart_again",))
+        if self.chance(0.06):
+            program.insert(self.random.randint(0, len(program)), ("wait", QUIET_SECONDS))
+        for _ in range(self.random.choice([0, 0, 0, 1, 2, 3])):
+            program.insert(0, ("slow", self.pick(0.02, 0.1, 0.4, 1.5), self.random.randrange(1000)))
+        return program
 
     def _endings_of(self, begun: ProgramStep) -> list[ProgramStep]:
         match begun:

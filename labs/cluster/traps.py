@@ -65,6 +65,10 @@ class Message(ABC):
     def hang_up(self) -> None:
         """Tell the caller that no reply will come, as after a timeout. A held request can still arrive later."""
 
+    @abstractmethod
+    def delay(self, seconds: float) -> None:
+        """Let the message take this much longer. It must not have been passed on yet."""
+
     def hold(self) -> None:
         """Mark the message as held. The catcher that calls this must keep it."""
         self.is_held = True

@@ -137,7 +137,8 @@ class Tap:
         if not call.fate.copies:
             call.lost("lose request")
         for delay in call.fate.copies:
-            self.pass_on(delay, partial(self._forward, call, self._server()), partial(call.lost, "lose request"))
+            forward = partial(self._forward, call, self._server())
+            self.pass_on(delay + call.slow_request, forward, partial(call.lost, "lose request"))
 
     def pass_on(self, delay: float, deliver: Callable[[], None], lose: Callable[[], None]) -> None:
         """Call `deliver` after `delay` seconds.
@@ -213,6 +214,8 @@ class TappedCall:
         self.method = truncate_text(frame.method, MAX_BODY_LENGTH)
         self.fate: MessageFate
         """The faults that were drawn for this request. Not set while the request is held."""
+        self.slow_request = self.slow_reply = 0.0
+        """The seconds that `Message.delay` has added to the request, and to the reply."""
         self.silent = False
         """If this is true, the caller is not told when the request or reply is lost."""
         self.id = 0
@@ -293,7 +296,7 @@ class TappedCall:
             self.lost("lose reply")
             return
         self._is_over = True
-        self._tap.pass_on(self.fate.reply_delay, partial(self._answer, answer), self._lose_answer)
+        self._tap.pass_on(self.fate.reply_delay + self.slow_reply, partial(self._answer, answer), self._lose_answer)
 
     def _answer(self, frame: bytes) -> None:
         self.record("return")
@@ -315,6 +318,12 @@ class TappedMessage(Message):
 
     def hang_up(self) -> None:
         self._call.fail("closed")
+
+    def delay(self, seconds: float) -> None:
+        if self.is_reply:
+            self._call.slow_reply += seconds
+        else:
+            self._call.slow_request += seconds
 
     def _encoded(self) -> msgspec.Raw:
         return self._call.frame.params if self._reply is None else self._reply.result

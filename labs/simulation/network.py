@@ -281,6 +281,9 @@ class SimCall[R](msgspec.Struct, eq=False):
     arrived: bool = False
     reply_lost: bool = False
     reply_delay: float = 0.0
+    slow_request: float = 0.0
+    slow_reply: float = 0.0
+    """The seconds that `Message.delay` has added to the request, and to the reply."""
     silent: bool = False
     """Whether the caller has to wait for its timeout if the request or the reply is lost."""
     timer: SimHandle | None = None
@@ -407,8 +410,13 @@ class Network:
             random = self._randoms[src, dst] = Random(f"{self.seed} {src} {dst}")
         return random
 
-    def delay(self, src: str, dst: str, method: str = "", leg: Leg = "request", call_id: int = 0) -> float:
-        """Choose the delay of the next message from src to dst, in seconds."""
+    def delay(
+        self, src: str, dst: str, method: str = "", leg: Leg = "request", call_id: int = 0, extra: float = 0.0
+    ) -> float:
+        """Choose the delay of the next message from src to dst, in seconds.
+
+        The `extra` seconds are part of the choice, so shrinking can remove them.
+        """
         random = self._randoms.get((src, dst)) or self.random(src, dst)  # this usually saves a function call
         draw = random.random()  # one number decides both whether the delay is long, and how long it is
         if draw < LONG_DELAY_PROBABILITY:
@@ -416,15 +424,16 @@ class Network:
         else:
             delay = NORMAL_DELAY_RANGE[0] + (NORMAL_DELAY_RANGE[1] - NORMAL_DELAY_RANGE[0]) * draw
         if self.choices is None:
-            return delay
+            return delay + extra
         return self.choices.choose_for_message(
-            f"delay of {src} > {dst}", delay, NORMAL_DELAY_RANGE[0], method, leg, call_id
+            f"delay of {src} > {dst}", delay + extra, NORMAL_DELAY_RANGE[0], method, leg, call_id
         )
 
     def _delay_of(self, call: SimCall[Any], leg: Leg) -> float:
         """Choose the delay of a part of this call, in seconds."""
-        src, dst = (call.src.name, call.dst_name) if leg == "request" else (call.dst_name, call.src.name)
-        return self.delay(src, dst, call.request.__name__, leg, call.id)
+        if leg == "request":
+            return self.delay(call.src.name, call.dst_name, call.request.__name__, leg, call.id, call.slow_request)
+        return self.delay(call.dst_name, call.src.name, call.request.__name__, leg, call.id, call.slow_reply)
 
     # --- a call, from start to end -----------------------------------------------------------------------------------
 
@@ -640,6 +649,12 @@ class SimMessage(Message):
         if not self.call.hung_up:
             self.call.hung_up = True
             self._network.fail(self.call, "closed", "the connection was closed")
+
+    def delay(self, seconds: float) -> None:
+        if self.is_reply:
+            self.call.slow_reply += seconds
+        else:
+            self.call.slow_request += seconds
 
     def _encoded(self) -> bytes:
         if self._reply is None:

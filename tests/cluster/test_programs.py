@@ -102,6 +102,41 @@ def test_held_calls_can_go_through_while_their_fault_lasts(deliveries, is_answer
     assert seen == (is_answered, True)
 
 
+def test_a_server_restarts_again_only_after_a_restart():
+    outcome, _ = state_after("start:5/kill:0/restart_again/restart:1/restart_again/restart_again", lambda _: None)
+    assert outcome.played[2:-1] == [
+        "2. Kill and restart kv-1.",
+        *(f"{n}. Kill and restart kv-1 again." for n in (3, 4)),
+    ]
+
+
+def test_some_programs_get_each_extra_and_all_keep_their_steps():
+    steps = [("look", 1), ("restart", "0"), ("look", 2)]
+    programs = [Swarm(seed).with_extras(steps) for seed in range(100)]
+    assert all([each for each in program if each in steps] == steps for program in programs)
+    for method in "slow", "restart_again", "wait":
+        assert {method in name_of(program) for program in programs} == {True, False}
+    assert not any("restart" in name_of(Swarm(seed).with_extras([("kill", "0")])) for seed in range(100))
+
+
+def slow_calls(program, **fields):
+    """Play a program. Return the link, the method and the direction of each message whose delay is over 20 ms."""
+    outcome = simulating.run(
+        lambda cluster: Servers(cluster).play(program), "lab2_kvpaxos", record_choices=True, **fields
+    )
+    assert outcome.status == "passed", outcome.message
+    delays = [choice for choice in outcome.sim.choices if choice.of.startswith("delay of")]
+    return {(each.of, each.method, each.leg) for each in delays if each.value > 0.02}
+
+
+def test_a_program_names_its_slow_kinds_of_message_and_shrinking_can_remove_their_delays():
+    program = "start:3/slow:0.4:{}/do:append_many:0:1:0:30/do:append_many:0:1:1:30"
+    slow = slow_calls(program.format(1))
+    assert slow & slow_calls(program.format(1), seed=2)
+    assert slow != slow_calls(program.format(2))
+    assert slow_calls(program.format(1), schedule=[]) == set()
+
+
 def test_impossible_steps_do_nothing_and_get_no_number():
     program = "start:3/resume/end:0:1:lost/kill:4/kill:0/kill:1/pause:0/retry:1:1/wait:1"
     outcome, killed = state_after(program, lambda player: list(player.killed))

@@ -48,6 +48,21 @@ def test_a_caught_message(play, replies, faults, then, result, arrived):
     play(scenario)
 
 
+@pytest.mark.parametrize("replies", [False, True])
+def test_a_delayed_message_arrives_later(play, replies):
+    async def scenario(cluster):
+        await start(cluster)
+        trap = cluster.trap("a", "b", "Echo", replies=replies)
+        call = begin(cluster)
+        (await trap.next(SOON)).delay(0.05)
+        released = cluster.now()
+        trap.release()
+        assert await call == "x"
+        assert cluster.now() - released > 0.04
+
+    play(scenario)
+
+
 def test_the_trace_says_which_message_a_trap_has_held_or_repeated(tmp_path):
     async def scenario(cluster):
         await start(cluster)

@@ -69,7 +69,7 @@ class PrimaryBackupPlayer(StorePlayer):
     def draw(self, swarm: Swarm) -> Iterator[ProgramStep]:
         yield "start", swarm.pick(0, 1, 1, 2, 2, 2, 3, 3, 3)
         yield from self.draw_large_values(swarm, "all")
-        yield from swarm.rounds(self._draw_fault, self._draw_event, self._draw_probe)
+        yield from swarm.with_extras(swarm.rounds(self._draw_fault, self._draw_event, self._draw_probe))
 
     def _draw_fault(self, swarm: Swarm) -> Iterator[ProgramStep]:
         parameters = self.cluster.parameters

@@ -44,7 +44,7 @@ class ReplicaPlayer(Player):
         if swarm.chance(self.duel_probability):
             yield from self._draw_duel(swarm)
         else:
-            yield from swarm.rounds(self.draw_fault, self._draw_event, self._draw_any_request)
+            yield from swarm.with_extras(swarm.rounds(self.draw_fault, self._draw_event, self._draw_any_request))
 
     def _draw_duel(self, swarm: Swarm) -> Iterator[ProgramStep]:
         """Hold all requests between the replicas, and let each rival get through only some phases at some peers."""

@@ -45,7 +45,7 @@ class GroupsPlayer(StorePlayer):
     def draw(self, swarm: Swarm) -> Iterator[ProgramStep]:
         yield "start", swarm.pick(1, 1, 1, 3), swarm.pick(1, 3, 3), swarm.pick(1, 3, 3), swarm.pick(0, 0, 0, 1, 1, 3)
         yield from self.draw_large_values(swarm, "groups")
-        yield from swarm.rounds(self._draw_fault, self._draw_event, self._draw_operation)
+        yield from swarm.with_extras(swarm.rounds(self._draw_fault, self._draw_event, self._draw_operation))
 
     def _draw_fault(self, swarm: Swarm) -> Iterator[ProgramStep]:
         """Draw a fault, usually with a step that sends something over its links."""
