@@ -91,11 +91,11 @@ def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int
         from labs.screen import run_command, search_command
     machine_limits.economize()
 
-    def simplify_failure(*arguments: Any) -> Any:
+    def simplify_failure(*arguments: Any, **keywords: Any) -> Any:
         """Look for a simpler run with the same failure. The runner calls this with the arguments of `simplify`."""
         from labs.debugger.auto_shrink import simplify  # a run that passes need not import the debugger
 
-        return simplify(chosen, *arguments)
+        return simplify(chosen, *arguments, **keywords)
 
     if seconds:
         return search_command.search(chosen, seconds, simplify_failure)

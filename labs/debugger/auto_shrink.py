@@ -4,6 +4,7 @@
 If the test is a generated scenario, its program is shrunk first.
 """
 
+import math
 import shutil
 from collections.abc import Callable
 from contextlib import suppress
@@ -37,11 +38,14 @@ SCHEDULE_FILE: Final = "run.json"
 """The file with the choices of the simplest run, for `lab replay`, `lab debug` and `lab show`."""
 
 
-def simplify(options: TestOptions, test: str, failure: Failure, progress: Callable[[str], object]) -> Failure | None:
+def simplify(
+    options: TestOptions, test: str, failure: Failure, progress: Callable[[str], object], deadline: float = math.inf
+) -> Failure | None:
     """Return the failure of the simplest run that was found, with its files in a new folder.
 
     `test` is the id of the test. Return None if the failure cannot be repeated, or if its run is too long for a search.
-    Also return None if only the original run has a whole trace. `progress` gets a text for each step.
+    Also return None if only the original run has a whole trace. `progress` gets a text for each step. At the
+    `deadline` of `awake_clock`, the simplest run so far is saved.
     """
     course = options.course
     try:
@@ -51,8 +55,8 @@ def simplify(options: TestOptions, test: str, failure: Failure, progress: Callab
         return None
     with SimWorker() as worker:
         if options.episode or not item.is_generated:  # a program that the user has named stays as it is
-            return _with_fewer_faults(worker, job, item, failure, options, progress)
-        budget = Budget()
+            return _with_fewer_faults(worker, job, item, failure, options, progress, deadline)
+        budget = Budget(deadline=deadline)
         job = shrink_program(worker, job, failure.finding, budget, progress)
         item = item.for_episode(job.episode)
         shorter = _replace_run(worker, job, item, failure, options)
@@ -60,7 +64,7 @@ def simplify(options: TestOptions, test: str, failure: Failure, progress: Callab
             return shorter
         # The original run is gone. So after Ctrl-C or an error, keep the shorter program.
         with suppress(KeyboardInterrupt), explanation_errors.saved_in(Path(failure.folder)):
-            return _with_fewer_faults(worker, job, item, shorter, options, progress) or shorter
+            return _with_fewer_faults(worker, job, item, shorter, options, progress, deadline) or shorter
         return shorter
 
 
@@ -90,9 +94,10 @@ def _with_fewer_faults(
     failure: Failure,
     options: TestOptions,
     progress: Callable[[str], object],
+    deadline: float,
 ) -> Failure | None:
     """Leave out as many random faults and delays as possible, and save that run."""
-    search = FaultSearch(worker, job, failure, progress)
+    search = FaultSearch(worker, job, failure, progress, Budget(deadline=deadline))
     search.run()
     simplest = None
     try:

@@ -24,7 +24,7 @@ A whole run:
 * `disk_check`: Stops a run if the disk is full or its files are removed, and prunes `runs`.
 * `explanation`: Explains the first failure. `lower_services` finds facts about the services below it.
 * `open_failures`: The record of each test's last result, and of the failures that are not fixed yet.
-  `code_versions` tells it whether the code has changed.
+  `code_versions` tells it whether the code has changed, and `passed_seeds` stores the seeds that a search skips.
 * `seed_search`: Simulates the tests with new seeds for a given time, for `lab test --for`.
 
 The adapter for pytest. No other module imports pytest:

@@ -1,9 +1,9 @@
 """The record of each test's last result, and of the failures that are still open.
 
-The changes since the last run, the seeds that run again, the progress by stage, `--watch` and plain `lab debug` all
-follow from this record. There is one for each submission, course and settings. A run with `--out` begins with an empty
-record and saves none, because its result must not depend on earlier runs. (A hidden run of `--watch` reads the
-record.)
+The changes since the last run, the seeds that run again, those that a search skips, the progress by stage, `--watch`
+and plain `lab debug` all follow from this record. There is one for each submission, course and settings. A run with
+`--out` begins with an empty record and saves none, because its result must not depend on earlier runs. (A hidden
+run of `--watch` reads the record.)
 
 The invariant: **a test counts as fixed only if each simulated run in which it failed has passed since, and if it has
 never failed with the current code.** Both halves are needed:
@@ -27,6 +27,7 @@ import msgspec
 from labs.catalogue.graded_item import GradedItem, World
 from labs.runner.code_versions import CodeVersions
 from labs.runner.options import TestOptions
+from labs.runner.passed_seeds import PassedSeeds
 from labs.scoring.failure_headlines import headline
 from labs.scoring.results import Attempt, Failure
 from labs.support.paths import runs_folder
@@ -72,10 +73,16 @@ class Verdict(msgspec.Struct, omit_defaults=True):
     failed_code: list[str] = []
     failed_runs: list[FailedRun] = []
     """The newest one first. Real processes have none, because there a seed repeats nothing."""
-    passed_seeds: tuple[int, int] = 0, 0
-    """The first and the last seed of the last simulation that passed."""
+    passed: PassedSeeds = PassedSeeds()
+    """The seeds of the latest code that has passed with any."""
     folder: str = ""
     """The folder of the last failure, relative to `runs`."""
+    passed_seeds: tuple[int, int] | None = None
+    """Release 0.8 has this range in place of `passed`, without its code."""
+
+    def __post_init__(self) -> None:
+        if self.passed_seeds:
+            self.passed, self.passed_seeds = PassedSeeds("", (self.passed_seeds,)), None
 
     @property
     def is_unwritten(self) -> bool:
@@ -116,6 +123,11 @@ class Verdict(msgspec.Struct, omit_defaults=True):
         closed.sort(key=lambda failed: failed.run.seed == 1)  # seed 1 runs anyway, so it is forgotten first
         self.failed_runs = [failed for failed in self.failed_runs if failed not in closed[MAX_CLOSED_RUNS:]]
 
+    def add_passed_seeds(self, code: str, seeds: Collection[int]) -> None:
+        """Note that the simulation has passed with these seeds, whatever it has done with others."""
+        if seeds:
+            self.passed = self.passed.with_code(code).plus(seeds)
+
     def add_pass(self, code: str, repeated: Collection[SimRun]) -> None:
         """Note that the test has passed, also in the runs `repeated`. It may now count as fixed."""
         self.code = code
@@ -133,8 +145,7 @@ def _change(before: Verdict, after: Verdict, attempts: list[Attempt]) -> Change 
         return None
     if before.failure:
         return "failing as before" if after.failure == before.failure else "failing differently"
-    first_seed, last_seed = before.passed_seeds
-    is_known_seed = failed.world == "process" or first_seed <= failed.failure.seed <= last_seed
+    is_known_seed = failed.world == "process" or failed.failure.seed in before.passed
     return "newly failing" if is_known_seed else "failing with a new seed"
 
 
@@ -211,6 +222,10 @@ class Record:
         """Return what is known about a test in one world."""
         return self._saved.verdict(test.id, world)
 
+    def passed_seeds(self, test: GradedItem) -> PassedSeeds:
+        """Return the seeds with which the current code has passed a test in the simulation."""
+        return self.verdict(test, "sim").passed.with_code(self.code(test))
+
     def failing_world(self, test: GradedItem) -> World | None:
         """Return the world in which the test has failed with the current code, if any. The simulation comes first."""
         for world in WORLDS:
@@ -264,17 +279,22 @@ class Record:
     def _add_result(self, test: GradedItem, attempts: list[Attempt], repeated: list[SimRun]) -> None:
         world = attempts[0].world
         verdict = self.verdict(test, world)
-        first_seed = self._options.seeds_from()[0]
-        if failure := next((attempt.failure for attempt in attempts if attempt.failure), None):
-            seeds_before = range(first_seed, first_seed + attempts[0].runs - 1)
-            verdict.close_runs([SimRun(seed, self._options.episode or "") for seed in seeds_before])
+        failure = next((attempt.failure for attempt in attempts if attempt.failure), None)
+        passed = self._options.seeds_from()[: attempts[0].runs - 1 if failure else attempts[0].runs]
+        if world == "sim" and not self._options.episode and not attempts[0].undecided:
+            verdict.add_passed_seeds(self.code(test), passed)
+        if failure:
+            verdict.close_runs([SimRun(seed, self._options.episode or "") for seed in passed])
             run = SimRun(failure.seed, failure.episode) if world == "sim" else None
             verdict.add_failure(self.code(test), failure, run)
-        elif not self._options.episode:
-            verdict.passed_seeds = first_seed, first_seed + attempts[0].runs - 1
+        elif not self._options.episode or (world == "sim" and repeated):
             verdict.add_pass(self.code(test), repeated)
-        elif world == "sim" and repeated:  # otherwise, one episode that passes says nothing about the others
-            verdict.add_pass(self.code(test), repeated)
+
+    def add_passed_seeds(self, results: Iterable[tuple[GradedItem, Collection[int]]]) -> None:
+        """Save the seeds with which each test has passed in a search."""
+        with self._updating():
+            for test, seeds in results:
+                self.verdict(test, "sim").add_passed_seeds(self.code(test), seeds)
 
     def add_shown(self, test: GradedItem, attempt: Attempt) -> None:
         """Save which failure the last screen shows. Its program may be shorter than the one that has failed first."""

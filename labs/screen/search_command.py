@@ -3,18 +3,18 @@
 After a failure, the same test runs with the same seed once more, as an ordinary `lab test`, which explains the failure.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
+from typing import Final
 
 from rich.console import Console
 from rich.text import Text
 
-from labs.catalogue.graded_item import GradedItem
 from labs.machine import blame
-from labs.runner.explanation import Simplifier
-from labs.runner.open_failures import Record
 from labs.runner.options import TestOptions
 from labs.runner.seed_search import SeedSearch
+from labs.scoring.results import Failure
 from labs.screen import points_summary, run_command
 from labs.screen.animation import animated
 from labs.screen.next_steps import NextSteps
@@ -22,13 +22,19 @@ from labs.support import awake_clock
 from labs.support.exit_status import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, LimitReached, interruptible
 from labs.support.text import pluralize
 
+MIN_SHRINKING_SHARE: Final = 0.1
+"""Shrinking gets the rest of the time. After a late failure, it gets at least this share of the whole time."""
 
-def search(options: TestOptions, seconds: float, simplify: Simplifier) -> int:
-    """Look for a failure for this many seconds, and explain it. Return the exit status. Raises `BadUsage`."""
+
+def search(options: TestOptions, seconds: float, simplify: Callable[..., Failure | None]) -> int:
+    """Look for a failure for this many seconds, and explain it. Return the exit status. Raises `BadUsage`.
+
+    `simplify` is a `Simplifier` that also takes a `deadline`.
+    """
     _check(options)
+    until = awake_clock.now() + seconds
     console = Console(highlight=False, soft_wrap=True)
     seed_search = SeedSearch(options)
-    until = awake_clock.now() + seconds
     try:
         with interruptible(), animated(console.status("")) as progress:
             seed_search.run(until, lambda: progress.update(_progress(seed_search, until)))
@@ -46,7 +52,8 @@ def search(options: TestOptions, seconds: float, simplify: Simplifier) -> int:
     seeds = outcome.sim.seeds_needed or None
     again = replace(options, targets=(item.target,), keyword=None, seed=outcome.seed, seeds=seeds)
     again = replace(again, episode=outcome.episode or None)
-    status = run_command.run(again, simplify)
+    deadline = max(until, awake_clock.now() + MIN_SHRINKING_SHARE * seconds)
+    status = run_command.run(again, partial(simplify, deadline=deadline))
     if status == EXIT_PASSED:
         console.print(f"The failure did not repeat. In the search, it was this:\n{outcome.message}", markup=False)
     return status or EXIT_FAILED
@@ -68,12 +75,12 @@ def _check(options: TestOptions) -> None:
 
 
 def _progress(search: SeedSearch, until: float) -> str:
-    return f"{len(search.passed):,} runs passed, {max(0.0, until - awake_clock.now()):.0f} s left"
+    return f"{sum(map(len, search.passed.values())):,} runs passed, {max(0.0, until - awake_clock.now()):.0f} s left"
 
 
 def _open_failure(options: TestOptions, search: SeedSearch) -> list[Text]:
     """Say so if one of the tests has an open failure, which the search has not found again."""
-    steps = NextSteps(options, Record(options))
+    steps = NextSteps(options, search.record)
     for item in search.items.values():
         if lines := steps.open_failure(item, "sim"):
             return lines
@@ -81,36 +88,24 @@ def _open_failure(options: TestOptions, search: SeedSearch) -> list[Text]:
 
 
 def _summary(search: SeedSearch) -> str:
-    """Say how many runs passed, with which seeds, and which tests did not run."""
-    reached = {search.items[test].key for test in search.passed}
+    """Say how many runs have passed. Unless one has failed, also say what is left for the next search."""
+    seeds = [seed for test, own in search.passed.items() if not search.items[test].is_generated for seed in own]
+    programs = sum(map(len, search.passed.values())) - len(seeds)
+    counts = [f"{pluralize(len(seeds), 'run')} of graded tests"]
+    if seeds:
+        counts[0] += f" (seeds up to {max(seeds)})"
+    if programs:
+        counts.append(pluralize(programs, "generated program"))
+    passed = f"{' and '.join(counts)} passed"
+    if search.failed:
+        return f"{passed}, and then one failed."
     tallies = search.tallies.values()
     sweeps = points_summary.sweeps(
         ran=sum(len(tally.ran) for tally in tallies),
         missed=sum(len(tally.missed) for tally in tallies),
         known=sum(tally.known for tally in tallies),
     )
-    end = ", and one failed" if search.failed else ""
-    seeds = f"seeds {search.first} to {search.newest}" if search.newest > search.first else f"seed {search.first}"
-    runs = f"{len(search.passed):,} runs of {pluralize(len(reached), 'test')} passed{end}, with {seeds}."
-    unreached = "" if search.failed else not_reached(list(search.items.values()), reached)
-    if search.failed and search.failed[0].is_generated:  # its seed is not in that range
-        runs = f"{len(search.passed):,} runs passed, and the generated program of seed {search.failed[1].seed} failed."
-    # Suggest new seeds only if no test is still unreached. Such a test, if a sweep, would skip its first episodes.
-    if not unreached:
-        runs += f" To continue with new seeds, add --seed {search.newest + 1}."
-    played = sum(search.items[test].is_generated for test in search.passed)
-    programs = f"Generated programs among these runs: {played:,}." if played else ""
-    return "\n".join(line for line in (runs, programs, sweeps, unreached) if line)
-
-
-def not_reached(items: Sequence[GradedItem], reached: Collection[str]) -> str:
-    """Return a line that names the tests that have not run, or "". `reached` has the keys of those that have run.
-
-    If no test of a suite has run, the line names only the suite.
-    """
-    left = [item for item in items if item.key not in reached]
-    if not left:
-        return ""
-    begun_suites = {item.suite for item in items if item.key in reached}
-    names = dict.fromkeys(item.key if item.suite in begun_suites or item.is_own() else item.suite.name for item in left)
-    return f"{len(left)} of the {len(items)} tests did not run, so give them more time: {' '.join(names)}"
+    left = sum(not search.record.passed_seeds(item).ranges for item in search.items.values())
+    not_run = f"{left} of the {pluralize(len(search.items), 'test')} did not run." if left else ""
+    goes_on = "Until you change your code, the next search continues from here." if search.record.is_saved else ""
+    return "\n".join(line for line in (f"{passed}.", sweeps, not_run, goes_on) if line)

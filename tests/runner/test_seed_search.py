@@ -1,21 +1,29 @@
 """Test `lab test --for`, which looks for rare failures for a given time."""
 
+import math
 import re
 import signal
 import subprocess
 import time
-from collections import Counter
-from itertools import islice
+from functools import reduce
+from itertools import count, islice, pairwise
 from pathlib import Path
 from typing import Final
 
+import msgspec
 import psutil
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
-from labs.catalogue.selection import select
+from labs.cluster.outcome import Outcome
 from labs.course import inherited_course
-from labs.runner.seed_search import EXTRA_RUNS_PER_ROUND, schedule_runs
-from labs.screen.search_command import not_reached
+from labs.runner import open_failures
+from labs.runner.open_failures import Verdict
+from labs.runner.options import TestOptions as Options
+from labs.runner.passed_seeds import PassedSeeds
+from labs.runner.seed_search import FAVOURED_SEEDS, SeedSearch, schedule_runs
+from labs.simulation.worker_pool import SimWorker
 from tests import commands
 
 RARE: Final = """
@@ -45,57 +53,77 @@ def rare(tmp_path: Path) -> Path:
     return file
 
 
-def test_storms_and_attacks_run_more_often_and_no_seed_is_repeated() -> None:
-    tests = ["a.py::test_storm", "a.py::test_basic", "a.py::test_attack"]
-    rounds = [*islice(schedule_runs(tests, 7, storms=[tests[0], tests[2]]), 2 * (3 + 2 * EXTRA_RUNS_PER_ROUND))]
-    assert Counter(test for test, _ in rounds) == {
-        tests[0]: 2 + 2 * EXTRA_RUNS_PER_ROUND,
-        tests[1]: 2,
-        tests[2]: 2 + 2 * EXTRA_RUNS_PER_ROUND,
-    }
-    assert [test for test, _ in rounds[:3]] == tests
-    assert len(set(rounds)) == len(rounds)
+@pytest.fixture
+def search(rare: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
+    """A function that searches with these options until it has this many runs. It returns their tests and seeds."""
+    monkeypatch.setattr(open_failures, "runs_folder", lambda: tmp_path / "runs")
+
+    def run(runs, targets=(str(rare),), **options):
+        done = []
+
+        def run_jobs(_, jobs):
+            for job in islice(jobs, runs):
+                done.append((job.test.removeprefix("test_"), *job.seeds))
+                yield job, Outcome(job.seeds[0], "passed", real_seconds=1.0)
+
+        monkeypatch.setattr(SimWorker, "run_jobs", run_jobs)
+        SeedSearch(Options(course=inherited_course(), targets=targets, world="sim", **options)).run(math.inf, list)
+        return done
+
+    return run
 
 
-def test_a_sweep_skips_no_seed() -> None:
-    rounds = islice(schedule_runs(["basic", "sweep"], 7, ["sweep"]), 2 * (2 + EXTRA_RUNS_PER_ROUND))
-    assert [seed for test, seed in rounds if test == "sweep"] == [*range(7, 7 + 2 * (1 + EXTRA_RUNS_PER_ROUND))]
+def test_storms_get_more_seeds_and_skip_none() -> None:
+    runs = schedule_runs({"basic": count(7), "storm": count(7)}, 7, favoured=["storm"])
+    storms = [("storm", seed) for seed in range(7, 7 + FAVOURED_SEEDS)]
+    assert [*islice(runs, FAVOURED_SEEDS + 2)] == [("basic", 7), *storms, ("basic", 8)]
 
 
-def test_each_test_has_a_turn_before_any_sweep() -> None:
-    rounds = islice(schedule_runs(["sweep", "a.py::test_storm", "basic"], 1, ["sweep"]), 3)
-    assert [test for test, _ in rounds] == ["a.py::test_storm", "basic", "sweep"]
+@given(st.lists(st.sets(st.integers(1, 30))), st.integers(1, 30))
+def test_the_new_seeds_are_exactly_those_that_have_not_passed(batches, first) -> None:
+    passed = reduce(PassedSeeds.plus, batches, PassedSeeds())
+    expected = [seed for seed in range(first, 33) if not any(seed in batch for batch in batches)]
+    assert [*islice(passed.others_from(first), len(expected))] == expected
+    assert all(before[1] + 1 < after[0] for before, after in pairwise(passed.ranges))
 
 
-def test_the_tests_without_a_turn_are_named_and_whole_suites_only_once() -> None:
-    items = select(inherited_course(), ["paxos::test_max", "paxos::test_rivals", "kvpaxos::test_basic"])
-    assert not_reached(items, [item.key for item in items]) == ""
-    assert not_reached(items, ["paxos::test_max"]) == (
-        "2 of the 3 tests did not run, so give them more time: paxos::test_rivals kvpaxos"
-    )
+def test_a_search_continues_the_last_one_until_the_code_changes(search, rare: Path) -> None:
+    assert search(3) == [("rare", 1), ("right", 1), ("rare", 2)]
+    assert search(2) == [("right", 2), ("rare", 3)]
+    assert search(2, seed=2) == [("right", 3), ("rare", 4)]
+    assert search(1, out=rare.parent / "out") == [("rare", 1)]
+    rare.write_text(f"{RARE}# an edit")
+    assert search(1) == [("rare", 1)]
+
+
+def test_the_tests_that_have_not_run_come_first_and_then_the_programs(search) -> None:
+    targets = "paxos::test_sweep_of_three_peers", "paxos::test_generated", "paxos::test_max", "paxos::test_rivals"
+    assert search(1, ("paxos::test_max",)) == [("max", 1)]
+    assert search(4, targets) == [("rivals", 1), ("sweep_of_three_peers", 1), ("generated", 1), ("generated", 2)]
+    assert search(2, targets) == [("generated", 3), ("sweep_of_three_peers", 2)]
+
+
+def test_the_seeds_in_a_record_of_release_0_8_are_known_but_not_skipped() -> None:
+    passed = msgspec.json.decode(b'{"code": "abc", "passed_seeds": [1, 20]}', type=Verdict).passed
+    assert (20 in passed, 21 in passed, 20 in passed.with_code("abc")) == (True, False, False)
 
 
 @pytest.mark.slow
-def test_a_short_search_says_which_tests_it_did_not_reach(rare: Path, tmp_path: Path) -> None:
-    done = commands.lab("test", rare, "--world", "sim", "--for", "0.001s", "-n", 1, folder=tmp_path, status=0)
-    assert re.search(r"^1 of the 2 tests did not run.*test_rare.py::test_right$", done.stdout, re.MULTILINE)
-    assert "--seed" not in done.stdout
+def test_a_short_search_counts_the_tests_that_it_did_not_reach(rare: Path, tmp_path: Path) -> None:
+    words = "test", rare, "--world", "sim", "--for", "0.001s", "-n", 1
+    assert "1 of the 2 tests did not run." in commands.lab(*words, folder=tmp_path, status=0).stdout
+    assert "did not run" not in commands.lab(*words, folder=tmp_path, status=0).stdout
 
 
 @pytest.mark.slow
-def test_the_search_ends_with_the_first_failure_and_explains_it(rare: Path, tmp_path: Path) -> None:
-    done = commands.lab("test", rare, "--world", "sim", "--for", "1h", "--out", tmp_path / "run", folder=tmp_path)
-    assert done.returncode == 1, done.stdout + done.stderr
-    assert re.search(r"^\d+ runs of 2 tests passed, and one failed, with seeds 1 to \d+\.", done.stdout)
-    assert "Seed 25 fails" in done.stdout
-    assert re.search(r"^replay .*::test_rare --world sim --seed 25$", done.stdout, re.MULTILINE)
-
-
-@pytest.mark.slow
-def test_the_next_search_goes_on_behind_the_seeds_of_the_last_one(rare: Path, tmp_path: Path) -> None:
-    done = commands.lab("test", rare, "--world", "sim", "--seed", "26", "--for", "5s", folder=tmp_path, status=0)
-    (newest, following) = re.findall(r"2 tests passed, with seeds 26 to (\d+)\. .* add --seed (\d+)\.$", done.stdout)[0]
-    assert int(following) == int(newest) + 1
+def test_a_search_skips_the_seeds_of_other_runs_and_explains_its_first_failure(rare: Path, tmp_path: Path) -> None:
+    words = "test", rare, "--world", "sim", "-n", 1
+    commands.lab(*words, "--seeds", 23, folder=tmp_path, status=0)
+    for runs in "2 runs of graded tests (seeds up to 24)", "0 runs of graded tests":
+        done = commands.lab(*words, "--for", "1h", folder=tmp_path, status=1)
+        assert done.stdout.startswith(f"{runs} passed, and then one failed.")
+        assert "Seed 25 fails" in done.stdout
+        assert re.search(r"^replay .*::test_rare --world sim --seed 25$", done.stdout, re.MULTILINE)
 
 
 @pytest.mark.slow
@@ -108,5 +136,5 @@ def test_an_interrupted_search_says_what_passed(rare: Path, tmp_path: Path) -> N
     search.send_signal(signal.SIGINT)
     said, _ = search.communicate(timeout=commands.LIMIT)
     assert search.returncode == 130, said
-    assert re.match(r"interrupted: \d+ runs of \d tests? passed", said)
+    assert re.match(r"interrupted: \d+ runs? of graded tests", said)
     assert not any(worker.is_running() for worker in workers)
