@@ -246,7 +246,8 @@ class Player(Stage, ABC):
     @step
     async def slow(self, seconds: float, selection: int) -> None:
         """Delay some kinds of message by up to `seconds` each, until the end. Each `selection` has other kinds."""
-        self.say(f"From now on, delay some kinds of message by up to {seconds:g} s.")
+        kinds = "some more kinds" if self._slow_messages else "some kinds"
+        self.say(f"From now on, delay {kinds} of message by up to {seconds:g} s.")
         self._slow_messages.append(SlowMessages(self.cluster, seconds, selection))
 
     @step

@@ -79,6 +79,11 @@ class SeedSearch:
         self.failed: tuple[GradedItem, Outcome] | None = None
         """The test that failed, and its failed run."""
 
+    @property
+    def runs(self) -> int:
+        """The number of runs that have passed."""
+        return sum(map(len, self.passed.values()))
+
     def run(self, until: float, on_pass: Callable[[], object]) -> None:
         """Run tests on all cores until one fails, or until `awake_clock` reaches `until`. Raises `FilesRemoved`."""
         try:

@@ -75,7 +75,7 @@ def _check(options: TestOptions) -> None:
 
 
 def _progress(search: SeedSearch, until: float) -> str:
-    return f"{sum(map(len, search.passed.values())):,} runs passed, {max(0.0, until - awake_clock.now()):.0f} s left"
+    return f"{search.runs:,} runs passed, {max(0.0, until - awake_clock.now()):.0f} s left"
 
 
 def _open_failure(options: TestOptions, search: SeedSearch) -> list[Text]:
@@ -89,14 +89,7 @@ def _open_failure(options: TestOptions, search: SeedSearch) -> list[Text]:
 
 def _summary(search: SeedSearch) -> str:
     """Say how many runs have passed. Unless one has failed, also say what is left for the next search."""
-    seeds = [seed for test, own in search.passed.items() if not search.items[test].is_generated for seed in own]
-    programs = sum(map(len, search.passed.values())) - len(seeds)
-    counts = [f"{pluralize(len(seeds), 'run')} of graded tests"]
-    if seeds:
-        counts[0] += f" (seeds up to {max(seeds)})"
-    if programs:
-        counts.append(pluralize(programs, "generated program"))
-    passed = f"{' and '.join(counts)} passed"
+    passed = _passed_runs(search)
     if search.failed:
         return f"{passed}, and then one failed."
     tallies = search.tallies.values()
@@ -109,3 +102,14 @@ def _summary(search: SeedSearch) -> str:
     not_run = f"{left} of the {pluralize(len(search.items), 'test')} did not run." if left else ""
     goes_on = "Until you change your code, the next search continues from here." if search.record.is_saved else ""
     return "\n".join(line for line in (f"{passed}.", sweeps, not_run, goes_on) if line)
+
+
+def _passed_runs(search: SeedSearch) -> str:
+    seeds = [seed for test, own in search.passed.items() if not search.items[test].is_generated for seed in own]
+    programs = search.runs - len(seeds)
+    counts = []
+    if seeds:
+        counts.append(f"{pluralize(len(seeds), 'run')} of graded tests (seeds up to {max(seeds)})")
+    if programs:
+        counts.append(pluralize(programs, "generated program"))
+    return f"{' and '.join(counts) or '0 runs'} passed"

@@ -119,7 +119,7 @@ def test_a_short_search_counts_the_tests_that_it_did_not_reach(rare: Path, tmp_p
 def test_a_search_skips_the_seeds_of_other_runs_and_explains_its_first_failure(rare: Path, tmp_path: Path) -> None:
     words = "test", rare, "--world", "sim", "-n", 1
     commands.lab(*words, "--seeds", 23, folder=tmp_path, status=0)
-    for runs in "2 runs of graded tests (seeds up to 24)", "0 runs of graded tests":
+    for runs in "2 runs of graded tests (seeds up to 24)", "0 runs":
         done = commands.lab(*words, "--for", "1h", folder=tmp_path, status=1)
         assert done.stdout.startswith(f"{runs} passed, and then one failed.")
         assert "Seed 25 fails" in done.stdout
@@ -136,5 +136,5 @@ def test_an_interrupted_search_says_what_passed(rare: Path, tmp_path: Path) -> N
     search.send_signal(signal.SIGINT)
     said, _ = search.communicate(timeout=commands.LIMIT)
     assert search.returncode == 130, said
-    assert re.match(r"interrupted: \d+ runs? of graded tests", said)
+    assert re.match(r"interrupted: \d+ runs? ", said)
     assert not any(worker.is_running() for worker in workers)
