@@ -106,6 +106,14 @@ FORMER_TITLES = {
     "A Put waits for a silent backup until it replies or leaves the view": "A silent backup confirms nothing",
     "Any majority can decide, and the other peers can learn its decisions": "Any majority can decide, whoever is in it",
     "One group serves all shards, also if a clerk restarts or servers hang": "One group serves all shards",
+    "A change that two masters propose is executed once": "A Move that two masters propose is executed once",
+    "Operations wait until a group joins, and take effect on all its servers": "Operations wait until a group joins",
+    "A clerk that gets no answer from its group asks the masters, but does not wait for them": (
+        "A clerk that cannot reach the masters survives a short outage of its group"
+    ),
+    "A server that was cut off while its shard moved neither reads nor writes its old copy": (
+        "A server that was cut off while its shard moved returns no old values"
+    ),
     "The service stays linearizable through random faults with restarts": (
         "The service stays linearizable in a storm with restarts"
     ),

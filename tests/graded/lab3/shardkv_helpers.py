@@ -248,6 +248,20 @@ class Service(Asking):
         for move, task in self._begun:
             await self.finish(task, f"Move({move.shard}, {move.gid}) by {self.mck}")
 
+    async def change_at_each_master(self, masters: Iterable[str], one: int, other: int) -> None:
+        """At each of these masters, move shard 0 to one of two groups, or let that group join if it is not there.
+
+        A pushing master that is still busy with an earlier move cannot answer.
+        """
+        for master in masters:
+            clerk = f"mck-at-{master}"
+            await self.cluster.start("masterclerk", clerk, servers=[master])
+            with about(servers=[master]), self._breach(rules="B3 B8"):
+                config = await self.answer(self.cluster.call(clerk, Query(-1), timeout=None), f"Query(-1) by {clerk}")
+                gid = other if config.shards[:1] == [one] else one
+                change = Move(0, gid) if gid in config.groups else Join(gid, self.groups[gid])
+                await self.answer(self.change(change, clerk), f"{change} by {clerk}")
+
     async def config(self) -> Config:
         """Return the newest configuration. It must show the earlier changes, or else no shard might ever move."""
         expected, sent = [*self._in_effect], len(self._sent)
@@ -589,6 +603,12 @@ class Service(Asking):
         """Return the links between two groups, in both directions."""
         return [*product(self.groups[one], self.groups[other]), *product(self.groups[other], self.groups[one])]
 
+    def hold_between(self, one: int, other: int) -> Trap:
+        """Hold back all requests between two groups, so that their calls hang."""
+        links = self.links_between(one, other)
+        self.tap_between(one, other, Faults())
+        return self.cluster.trap_if(lambda message: not message.is_reply and (message.src, message.dst) in links)
+
     async def move_unconfirmed(self, shard: int, writer: Clerk, value: str) -> tuple[Trap, Trap]:
         """Move a shard from group A to B, and put a value to its key there, before A hears that the shard has arrived.
 
@@ -722,6 +742,16 @@ class Service(Asking):
             if other != name:
                 self.part([other], [each for each in group if each != other])
                 await self.put(ck, key, value)
+        self.part(group)
+
+    async def check_as_leader(self, ck: Clerk, name: str, key: str, expected: str, hint: str) -> None:
+        """Like `put_as_leader`, for a Get. So the server cannot hide its own state by passing the Get on."""
+        group = self.groups[self.group_of(name)]
+        self.corner(ck, name, *self.masters)
+        for other in group:
+            if other != name:
+                self.part([other], [each for each in group if each != other])
+                await self.check(ck, key, expected, hint)
         self.part(group)
 
     async def write_unheard(

@@ -1,7 +1,6 @@
 """The sharded key/value service: servers and masters that are paused, die, or are cut off for a while."""
 
 import asyncio
-import math
 from collections.abc import Awaitable, Callable, Collection
 
 from lab3_parameters import calls_time_out, plain_changes
@@ -16,7 +15,6 @@ from shardkv_helpers import (
     change_at_random,
     expect_rest,
     expect_value,
-    has_state,
     shards_of,
 )
 from shardmaster_helpers import BUSY_LOOP, expect_retries
@@ -46,7 +44,6 @@ async def move_by_few(service: Service, shard: int, givers: Collection[str], tak
     Returns when the shard has arrived. In some solutions, so few servers cannot move a shard, so give up after four
     seconds.
     """
-    cluster = service.cluster
     for few, group, others in (
         (givers, service.groups[A], service.groups[B]),
         (takers, service.groups[B], service.groups[A]),
@@ -55,8 +52,7 @@ async def move_by_few(service: Service, shard: int, givers: Collection[str], tak
             for dst in others:
                 service.part([src], [dst])
     await service.move(shard, B)
-    has_arrived = await service.until_arrived(shard, B, 4 * A_WHILE)
-    cluster.sometimes("a shard moves although only few servers reach the other group", has_arrived)
+    await service.until_arrived(shard, B, 4 * A_WHILE)
 
 
 # --- servers that missed a move --------------------------------------------------------------------------------------
@@ -64,21 +60,23 @@ async def move_by_few(service: Service, shard: int, givers: Collection[str], tak
 
 @graded(part="B+", points=1, within=90.0, rules="B2", symptom="wrong")
 async def test_cut_off_server_of_the_old_group(cluster: Cluster) -> None:
-    """A server that was cut off while its shard moved returns no old values.
+    """A server that was cut off while its shard moved neither reads nor writes its old copy.
 
-    kv-100-0 cannot reach any other server, but a clerk can reach kv-100-0. The rest of its group hands the shard over,
-    and the new group writes an old and a new key.
+    kv-100-0 cannot reach any other server, but clerks can reach kv-100-0. The rest of its group hands the shard over,
+    and the new group writes an old and a new key. kv-100-0 gets a Get for each. Just before it is connected again, it
+    also gets an Append.
     """
     service = await Service.start(cluster, 2, A, B)
     old, new = await service.clerk("ck-old"), await service.clerk("ck-new")
     shard = await service.shard_at(A)
     key, alone = service.keys[shard], service.groups[A][0]
     await service.put_as_leader(old, alone, key, "1")
-    second = await service.clerk("ck-old-2")
-    for ck in second, old:
+    second, writer = await service.clerk("ck-old-2"), await service.clerk("ck-old-3")
+    for ck in second, writer, old:
         service.corner(ck, alone, *service.masters)
         await service.check(ck, key, "1")
-    service.corner(second, alone)  # so it keeps the old configuration
+    for ck in second, writer:
+        service.corner(ck, alone)  # so it keeps the old configuration
     service.part([alone], [*service.masters, *service.servers(alone)])
     await service.move(shard, B)
     await service.settle(alone)
@@ -90,10 +88,16 @@ async def test_cut_off_server_of_the_old_group(cluster: Cluster) -> None:
     hint = f"it reaches only {alone} and the masters, and {alone} reaches no other server"
     with catches(wrong="a server that answers Gets from its own data, without its group's log."):
         await service.unanswered(get, f'Get("{key}") by ck-old', hint)
+    append = cluster.spawn(writer.append(f"{key} late", "1"))
+    await cluster.sleep(A_WHILE / 10)
     service.part([*service.masters, *service.servers()])
-    service.free(old)
+    for ck in old, writer:
+        service.free(ck)
     value = await service.finish(get, f'Get("{key}") by ck-old, which could reach all servers again,')
     expect_value(old, key, value, "2", "the Get started after the Put by ck-new was answered")
+    await service.finish(append, f'Append("{key} late", "1") by {writer.name}, which could reach all servers again,')
+    with catches(lost="a server that checks for the shard when a request arrives, but not when it is applied."):
+        await service.check(new, f"{key} late", "1", f"the Append of {writer.name} was answered")
 
 
 @graded(part="B+", points=1, within=90.0, rules="B2", symptom="wrong")
@@ -165,118 +169,34 @@ async def test_lagging_server_hands_nothing_over(cluster: Cluster) -> None:
         expect_value(other, key, value, "new", "that was put last")
 
 
-@graded(part="B+", points=1, within=90.0, rules="B4 B8")
-async def test_kept_until_received(cluster: Cluster) -> None:
-    """A group keeps a shard until a majority of the new group has it.
+@graded(part="B+", points=0.5, within=120.0, rules="A13 B8")
+async def test_clerks_find_those_who_can(cluster: Cluster) -> None:
+    """A clerk does not keep asking a server that cannot help it.
 
-    A shard moves to group 101, which cannot reach the masters at first. Then a second shard moves there, but group 100
-    can reach only kv-101-0, which is cut off from the rest of its group, and dies later. No value may be lost. If your
-    course has the deletion of shards, group 100 may report one as gone only when group 101 can do without it.
-
-    In the simulation of a course whose masters call the groups, group 100 then leaves and is switched off, and each
-    master must still answer a change. That part does not count for points.
+    Three shards move to group 101. For each move, a different server of this group is cut off from the other servers,
+    but not from the clerks. One clerk has just used this server. Also looks for: a clerk that gives up when one server
+    refuses, or that keeps asking this server.
     """
-    cluster.lose_replies_at_cuts()
     service = await Service.start(cluster, 2, A, B)
-    ck = await service.clerk("ck-1")
-    await service.put_all(ck)
-    early, shard, *_ = shards_of(await service.config(), A, 2)
-    first, *others = service.groups[B]
-    service.part(service.masters, service.groups[B])
-    await service.begin_move(early, B)
-    await service.until_leaving(early, A)
-    if deleted := await service.deleted_at(early, A):  # group B may have logged the data ahead of the configuration
-        service.reconnect_groups()
-        service.part_groups(A, B)
-        key = service.keys[early]
-        hint = f"{deleted[0]} reported shard {early} as gone while group {B} could reach no master"
-        with about(shard=early, rules="B6 B9"):
-            value = await service.answer(ck.get(key), f'{hint}. Without group {A}, Get("{key}") by ck-1')
-            expect_value(ck, key, value, key, hint)
-    service.reconnect_groups()
-    await service.settle()
-    service.part_groups(A, B)
-    await service.begin_move(shard, B)
-    await service.until_leaving(shard, A)
-    service.part([first, *service.groups[A]], others)
-    await cluster.sleep(2 * A_WHILE)
-    with catches(
-        wrong="a group that takes a refusal for a confirmation; a server that confirms a shard before it is in its "
-        "group's log."
-    ):
-        await service.expect_kept(shard, A, f"in group {B} it reaches only {first}, which is cut off")
-    await cluster.kill(first)
-    service.part()
-    await service.finish_moves()
-    await service.check_all(ck)
-    if cluster.world == "sim" and service.masters_push:
-        await ask_each_master_without(service, A, Join(B, service.groups[B]))
-
-
-async def ask_each_master_without(service: Service, gid: int, change: Join) -> None:
-    """Let a group leave, and switch it off. Check that no master needs it to answer a change."""
-    await service.leave(gid)
-    for name in service.groups[gid]:
-        await service.cluster.kill(name)
-    for master in service.masters:
-        clerk = f"mck-at-{master}"
-        await service.cluster.start("masterclerk", clerk, servers=[master])
-        with catches(hang="a master that repeats moves which another master has completed."), about(rules="B3 B8"):
-            await service.answer(service.change(change, clerk), f"Join({change.gid}, …) by {clerk}")
-
-
-async def move_without_one(cluster: Cluster, gid: int) -> None:
-    """Move a shard back and forth while each server of the group in turn is paused. Then kill one during a move."""
-    service = await Service.start(cluster, 2, A, B)
-    ck = await service.clerk("ck-1")
-    shard = await service.shard_at(A)
-    values = {f"{service.keys[shard]}-{number}": str(number) * 100_000 for number in range(8)}
-    for key, value in values.items():
-        await service.put(ck, key, value)
-
-    async def begin() -> None:
-        service.part_groups(A, B)
-        await service.begin_move(shard, B)
-        await service.until_leaving(shard, A)
-
-    paused_in_turn = service.groups[gid] if calls_time_out(cluster.parameters) else []
-    for name in paused_in_turn:
-        await begin()
-        cluster.pause(name)
+    old = await service.clerk("ck-old")
+    await service.put_all(old)
+    config = await service.config()
+    shards, stays = shards_of(config, A, 3), service.keys[shards_of(config, B)[0]]
+    for number, away in enumerate(service.groups[B]):
+        for other in service.groups[B]:  # if the group has a leader, `away` must take over
+            if other != away:
+                service.part([away], [other])
+                service.corner(old, away, *service.masters)
+                await service.check(old, stays, stays, f"ck-old reaches {away}, which reaches a majority of its group")
+                service.free(old)
+                service.part()
+        service.part([away], service.servers(away))
+        await service.move(shards[number], B)
+        await service.settle(away)
+        for ck in (old, await service.clerk(f"ck-{number}")):
+            key = service.keys[shards[number]]
+            await service.check(ck, key, key, f"its shard moved to group {B} while {away} was cut off")
         service.part()
-        await service.settle(name)
-        cluster.resume(name)
-        await service.move(shard, A)
-        await service.settle()
-    await service.check_all(ck, values)
-    await begin()
-    busiest = await service.start_slow_move(A, B, delay=0.05)
-    await cluster.sleep(0.07)  # the first part arrives
-    await cluster.kill(busiest[gid])
-    await service.settle()
-    await service.check_all(ck, values)
-
-
-@graded(part="B+", points=0.5, within=150.0, rules="B4 B8")
-async def test_giver_without_one(cluster: Cluster) -> None:
-    """A group hands a shard over while one of its servers is paused or dies.
-
-    A large shard moves back and forth. If your course demands timeouts, each server of the old group is paused during
-    one move. In the middle of the last move, the server that sends the shard dies. Looks for: a move that never ends
-    because the server that sent the shard has stopped; a shard that arrives only in part.
-    """
-    await move_without_one(cluster, A)
-
-
-@graded(part="B+", points=0.5, within=150.0, rules="B4 B8")
-async def test_receiver_without_one(cluster: Cluster) -> None:
-    """A group takes a shard over while one of its servers is paused or dies.
-
-    A large shard moves back and forth. If your course demands timeouts, each server of the new group is paused during
-    one move. In the middle of the last move, the server that receives the shard dies. Looks for: a group that loses
-    data because only the dead server had it; a group that keeps calling the same server of the other group.
-    """
-    await move_without_one(cluster, B)
 
 
 @graded(part="B+", points=1, within=120.0, rules="B11 A13", symptom="wrong")
@@ -285,8 +205,8 @@ async def test_server_without_memory(cluster: Cluster) -> None:
 
     kv-100-0 is killed, some shards move, and kv-100-0 restarts without its data. Then another shard moves. For a while,
     clerks can reach only kv-100-0 of this group, and one retries a request that was executed before the restart. Later
-    only kv-100-0 is connected to the new group of a shard. It need not answer or hand anything over, but what it does
-    must be right.
+    only kv-100-0 is connected to the new group of a shard. At last it restarts again, and gets more Gets. It need not
+    answer or hand anything over, but what it does must be right.
     """
     service = await Service.start(cluster, 2, A, B)
     ck, unheard = await service.clerk("ck-1"), await service.clerk("ck-unheard")
@@ -326,6 +246,12 @@ async def test_server_without_memory(cluster: Cluster) -> None:
     await service.settle(restarted)
     with catches(twice="a restarted server that fetches the state without the duplicate table."):
         await service.check(ck, key, "D", f"ck-unheard did one Append, before {restarted} restarted")
+    config = await service.config()
+    service.corner(ck, restarted, *service.masters)
+    await cluster.kill(restarted)
+    await cluster.restart(restarted)
+    with catches(lost="a server that takes only its first restart for a loss of memory."):
+        await cluster.finishes(cluster.spawn(read()), A_WHILE)
 
 
 @graded(part="B+", points=1, within=120.0, rules="B3 B5 B8")
@@ -387,8 +313,8 @@ async def test_group_that_missed_configurations(cluster: Cluster) -> None:
     """A group that was cut off during many changes catches up at once.
 
     There is only one shard. So another group can join and leave without a move, and one of two groups does nothing. It
-    has one server, is cut off during 150 changes, and then gets the shard. It has ten seconds, or three times as long
-    as the changes took.
+    has one server, and is cut off during 150 changes, and during one more that gives it the shard. Then it has ten
+    seconds, or three times as long as the changes took.
     """
     service = Service(cluster, 2)
     del service.groups[B][1:]  # three servers that pause could take turns, and be three times as fast
@@ -403,9 +329,9 @@ async def test_group_that_missed_configurations(cluster: Cluster) -> None:
         await service.leave(C)
     within = max(ANSWER_WITHIN, 3 * (cluster.now() - began))
     await service.settle(*service.groups[B])
-    service.part([*service.masters, *service.servers()])
     await service.move(0, B)
     await service.until_leaving(0, A)
+    service.part([*service.masters, *service.servers()])
     service.corner(ck, *service.masters, *service.groups[B])  # group A may be behind, too, and still serve the shard
     what = f'Get("k") by ck-1, after group {B} had missed 150 configurations and was connected again,'
     with catches(hang="a group that pauses after each configuration."):
@@ -464,7 +390,7 @@ async def test_masters_sleep_and_die(cluster: Cluster) -> None:
         await service.check_all(ck)
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B10", symptom="hang")
+@graded(part="B+", points=0.25, within=60.0, rules="B10", symptom="hang")
 async def test_no_master_is_needed(cluster: Cluster) -> None:
     """While the configuration stays the same, no master is needed.
 
@@ -484,17 +410,23 @@ async def test_no_master_is_needed(cluster: Cluster) -> None:
 
 @graded(part="B+", points=0.5, within=60.0, rules="B10", symptom="hang")
 async def test_clerk_retries_without_masters(cluster: Cluster) -> None:
-    """A clerk that cannot reach the masters survives a short outage of its group.
+    """A clerk that gets no answer from its group asks the masters, but does not wait for them.
 
-    A clerk knows the configuration. It sends an Append while it can reach no server. A second later it can reach the
-    group again, but still no master.
+    A clerk knows the configuration. It sends an Append while it can reach only the masters, and must ask one of them,
+    because the group may have left. Then it can reach no server. A second later it can reach the group again, but still
+    no master.
     """
     service = await Service.start(cluster, 1)
     await service.join(A)
     ck = await service.clerk("ck-1")
     await service.put(ck, "a", "1")
-    service.corner(ck)
+    service.corner(ck, *service.masters)
+    queries = cluster.trap(ck.name, service.masters, holds=False)
     append = cluster.spawn(ck.append("a", "2"))
+    what = f"ck-1 to send a request to a master, while it could reach no server of group {A}"
+    with catches(hang="a clerk that asks the masters only after a refusal."), about(asked=ck.name, rules="B8 B10"):
+        await cluster.until(lambda: bool(queries.caught) or append.done(), ANSWER_WITHIN, what)
+    service.corner(ck)
     await service.unanswered(append, 'Append("a", "2") by ck-1', "it can reach no server")
     service.corner(ck, *service.groups[A])
     with catches(
@@ -591,291 +523,6 @@ async def test_pauses_between_questions(cluster: Cluster) -> None:
     await retrying
 
 
-# --- late messages ---------------------------------------------------------------------------------------------------
-
-
-class Courier:
-    """Delivers the requests from group A to group B one by one, except the first two with data.
-
-    It assumes that the very first request contains no data. The same is true for all other requests with the method of
-    the first one. Requests with another method may contain data.
-    """
-
-    def __init__(self, service: Service) -> None:
-        self.cluster = service.cluster
-        self.links = [(src, dst) for src in service.groups[A] for dst in service.groups[B]]
-        self.first = ""
-        self.kept: list[tuple[str, str, int]] = []
-        """The sender, receiver and number of each request that is held back.
-
-        One would not be enough, because it may be on its way to a server that refuses it.
-        """
-        self.loses_data = False
-        for src, dst in self.links:
-            self.cluster.hold(src, dst)
-
-    async def carry(self, seconds: float, until: Callable[[], Awaitable[bool]] | None = None) -> bool:
-        """Deliver requests for `seconds` seconds, or until the condition is true. Return whether it became true."""
-        end = self.cluster.now() + seconds
-        while self.cluster.now() < end:
-            await self.cluster.sleep(0.02)
-            for src, dst in self.links:
-                for each in self.cluster.held(src, dst):
-                    self._carry(src, dst, each.number, each.method)
-            if until is not None and await until():
-                return True
-        return False
-
-    def _carry(self, src: str, dst: str, number: int, method: str) -> None:
-        self.first = self.first or method
-        if (src, dst, number) in self.kept:
-            return
-        if method != self.first and len(self.kept) < 2:
-            self.kept.append((src, dst, number))
-        else:
-            lost = self.loses_data and method != self.first
-            (self.cluster.drop if lost else self.cluster.deliver)(src, dst, number)
-
-    def deliver_kept(self) -> None:
-        """Deliver the requests that were held back."""
-        for request in self.kept:
-            self.cluster.deliver(*request)
-
-
-@graded(part="B+", points=1, within=150.0, rules="B6 B4 B16 A13")
-async def test_late_messages_of_a_move(cluster: Cluster) -> None:
-    """A late message from an earlier move has no effect.
-
-    A shard moves from group 100 to group 101. Two messages with its data are delayed, so it is sent again. The last
-    messages of this move are also delayed, such as the request to delete the shard. The shard moves back, and a clerk
-    writes to it. Then it must move to group 101 again. The delayed messages arrive there before any new data.
-    """
-    service = await Service.start(cluster, 2, A, B)
-    ck = await service.clerk("ck-1")
-    shard = await service.shard_at(A)
-    await service.put(ck, service.keys[shard], "old")
-    courier = Courier(service)
-    taker, *others = cluster.random.sample(service.groups[B], 3)
-    service.part_one_way(others, service.groups[A])
-
-    async def arrived() -> bool:
-        return has_state(await service.look(*service.groups[A]), shard, "serving")
-
-    await service.move(shard, B)
-    cluster.sometimes("a shard arrives although its data was sent twice", await courier.carry(8 * A_WHILE, arrived))
-    giver = courier.kept[0][0] if courier.kept else service.groups[A][0]
-    near = [name for name in service.groups[A] if name != giver]
-    service.part([giver], near)
-    service.part_one_way(others, service.groups[A], up=True)
-    for name in service.groups[A]:
-        cluster.hold(taker, name)
-
-    carrying = cluster.spawn(courier.carry(60 * A_WHILE))
-    await service.settle(giver)
-    await service.move(shard, A)
-    await service.settle(giver)
-    await service.put(ck, service.keys[shard], "new")
-    late = [(taker, name, each.number) for name in service.groups[A] for each in cluster.held(taker, name)]
-    for src, dst in courier.links:
-        cluster.hold(dst, src)
-    courier.loses_data = True
-    await service.move(shard, B)
-    await cluster.sleep(A_WHILE)
-    for name in service.groups[A]:
-        for each in cluster.held(taker, name):
-            if (taker, name, each.number) in late:
-                cluster.deliver(taker, name, each.number)
-    courier.deliver_kept()
-    service.part(service.groups[A])
-    await cluster.sleep(A_WHILE)
-    cluster.cancel(carrying)
-    for src, dst in courier.links:
-        cluster.release(src, dst)
-        cluster.release(dst, src)
-    await service.settle()
-    with (
-        catches(
-            lost="a group that deletes a shard because of a message from an earlier move; a group that mistakes "
-            "old data for new data."
-        ),
-        about(servers=[giver, taker]),
-    ):
-        await service.check(ck, service.keys[shard], "new", "that was put between the first move and the last")
-    await service.read_at_each_replica(ck, service.keys[shard])
-
-
-async def confirm_during_a_later_move(service: Service, ck: Clerk) -> None:
-    """Move a shard to group B, back, and to B again. A hears of the first arrival before B knows of the last move."""
-    cluster = service.cluster
-    shard = await service.shard_at(A)
-    traps = await service.move_unconfirmed(shard, ck, "last")
-    confirmations = {(message.method, message.is_reply) for trap in traps for message in trap.held}
-    await service.begin_move(shard, A)
-    end = cluster.now() + 2 * A_WHILE
-    while cluster.now() < end and not await service.until_arrived(shard, A, A_WHILE / 10):
-        for message in [message for trap in traps for message in trap.held]:
-            if (message.method, message.is_reply) not in confirmations:
-                message.release()
-    service.part(service.masters, service.groups[B])
-    await service.begin_move(shard, B)
-    await cluster.sleep(A_WHILE / 2)  # time for group A to learn of the move
-    for trap in traps:
-        trap.release()
-    await cluster.sleep(A_WHILE / 2)
-    service.reconnect_groups()
-    await service.settle()
-    await service.check(ck, service.keys[shard], "last", "that was put before the shard moved back and forth")
-
-
-@graded(part="B+", points=1, within=90.0, rules="B3 B4")
-async def test_shard_returns_at_once(cluster: Cluster) -> None:
-    """A shard that moves back at once has the values that were written in between.
-
-    A shard moves to group 101. The messages between the groups are delivered step by step, until group 101 has executed
-    a Put. Further messages are held back, and the shard moves back to group 100. The second time, it also moves to
-    group 101 again, whose requests arrive first. With the deletion of shards, there is a third time, in which group 101
-    learns of that last move late.
-    """
-    service = await Service.start(cluster, 2, A, B)
-    ck, writer = await service.clerk("ck-1"), await service.clerk("ck-2")
-    shard = await service.shard_at(A)
-    key = service.keys[shard]
-    with catches(
-        lost="a group that serves or hands over its old copy of the shard; a late confirmation that deletes the new "
-        "one."
-    ):
-        for moves_again in False, True:
-            await service.put(ck, key, "old")
-            requests, replies = await service.move_unconfirmed(shard, writer, "new")
-            get = cluster.spawn(ck.get(key))  # it may go to the old copy
-            await cluster.finishes(get, A_WHILE / 2)
-            confirmations = {message.method for message in (*requests.held, *replies.held)}
-            await service.begin_move(shard, A)
-            if moves_again:
-                await service.begin_move(shard, B)
-                requests.release()
-            await cluster.sleep(A_WHILE)  # time for both groups to learn of the move
-            last_get = cluster.spawn(writer.get(key))
-            await cluster.finishes(last_get, A_WHILE / 2)
-            end = cluster.now() + (0.0 if moves_again else A_WHILE)
-            while cluster.now() < end and not await cluster.finishes(last_get, A_WHILE / 20):
-                for message in (*requests.held, *replies.held):
-                    if message.method not in confirmations:  # so the shard is back before its old copy is deleted
-                        message.release()
-            requests.release()
-            replies.release()
-            await service.finish_moves()
-            for reader, task in (ck, get), (writer, last_get):
-                value = await service.finish(task, f'Get("{key}") by {reader.name}')
-                expect_value(
-                    reader, key, value, "new", f"ck-2 put that between the Move to group {B} and the Move back"
-                )
-            await service.settle()
-            await service.read_at_each_replica(ck, key)
-    if cluster.has_rule("B6") and not service.masters_push:
-        await confirm_during_a_later_move(service, ck)
-
-
-@graded(part="B+", points=1, within=90.0, rules="B4 B1", symptom="wrong")
-async def test_late_data_of_a_shard(cluster: Cluster) -> None:
-    """A second copy of a shard's data replaces no newer value.
-
-    A shard moves to group 101. At first only kv-101-0 can get the data, and it is cut off from its group. Then the
-    other two servers get the data, and execute a Put. Then kv-101-0 is connected again, and may still propose its copy.
-    The same happens to a second shard, which has also moved back, and is on its way to group 101 again.
-    Also looks for: a group that checks whether it needs a shard's data when the data arrives, but not when it is
-    applied.
-    """
-    service = await Service.start(cluster, 2, A, B)
-    ck = await service.clerk("ck-1")
-    first, *others = service.groups[B]
-    outsiders = [*service.masters, *service.groups[A]]
-    with catches(lost="a group that applies a late copy of a shard's data, from this move or from an earlier one."):
-        for moves_again in False, True:
-            shard = await service.shard_at(A)
-            key = service.keys[shard]
-            await service.put(ck, key, "old")
-            calls = cluster.trap([*outsiders, *others], first, count=math.inf, holds=False)
-            service.part_groups(A, B)
-            if service.masters_push:
-                service.part(service.masters, others)
-            await service.begin_move(shard, B)
-            await cluster.sleep(A_WHILE)  # time for both groups to learn of the move
-            service.part([first, *service.groups[A]], others)
-            await cluster.sleep(1.5 * A_WHILE)
-            service.part([first], [*outsiders, *others])
-            await service.hang_up(calls)
-            # A copy of the Put must not wait at kv-101-0.
-            # It would be executed after the old data, and repair the value.
-            service.corner(ck, *service.masters, *others)
-            await service.put(ck, key, "new")
-            await service.finish_moves()
-            if moves_again:
-                await service.move(shard, A)
-                service.corner(ck, *outsiders)
-                await service.check(ck, key, "new", "that was put before the shard moved back")
-                service.part([first], others, service.groups[A])
-                await service.begin_move(shard, B)
-                await cluster.sleep(A_WHILE)
-                service.part([first, *service.masters])
-                service.part_groups(A, B)  # the old copy is now the only data that group 101 can get
-                await cluster.sleep(1.5 * A_WHILE)
-            service.reconnect_groups()
-            await service.finish_moves()
-            service.corner(ck, first, *service.masters)
-            hint = f"that was put after the shard's first Move, while {first} was cut off"
-            await service.check(ck, key, "new", hint)
-            await cluster.sleep(A_WHILE / 2)
-            await service.check(ck, key, "new", hint)
-            await service.read_at_each_replica(ck, key)
-
-
-@graded(part="B+", points=0.5, within=120.0, rules="A13 B8")
-async def test_clerks_find_those_who_can(cluster: Cluster) -> None:
-    """A clerk does not keep asking a server that cannot help it.
-
-    Three shards move to group 101. For each move, a different server of this group is cut off from the other servers,
-    but not from the clerks. One clerk has just used this server. Then the first server of each group hangs, and so does
-    the first master. Also looks for: a clerk that gives up when one server refuses, or that keeps asking this server.
-    """
-    service = await Service.start(cluster, 2, A, B)
-    old = await service.clerk("ck-old")
-    await service.put_all(old)
-    config = await service.config()
-    shards = shards_of(config, A, 4)
-    stays = {A: service.keys[shards[3]], B: service.keys[shards_of(config, B)[0]]}
-
-    async def use(name: str) -> None:
-        key = stays[service.group_of(name)]
-        service.corner(old, name, *service.masters)
-        await service.check(old, key, key, f"ck-old reaches {name}, which reaches a majority of its group")
-        service.free(old)
-
-    for number, away in enumerate(service.groups[B]):
-        for other in service.groups[B]:  # if the group has a leader, `away` must take over
-            if other != away:
-                service.part([away], [other])
-                await use(away)
-                service.part()
-        service.part([away], service.servers(away))
-        await service.move(shards[number], B)
-        await service.settle(away)
-        for ck in (old, await service.clerk(f"ck-{number}")):
-            key = service.keys[shards[number]]
-            await service.check(ck, key, key, f"its shard moved to group {B} while {away} was cut off")
-        service.part()
-    for group in service.groups.values():
-        await use(group[0])
-    hanging = [group[0] for group in (service.masters, *service.groups.values())]
-    for name in hanging:
-        cluster.pause(name)
-    with catches(hang="a clerk that waits for a hanging server."):
-        for ck in (old, await service.clerk("ck-new")):
-            await service.check_all(ck, hint=f"{', '.join(hanging)} hang, and two of three are enough")
-    for name in hanging:
-        cluster.resume(name)
-
-
 # --- everything at once ----------------------------------------------------------------------------------------------
 
 
@@ -903,7 +550,7 @@ async def share_keys(
     return clerks
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B4 B1", symptom="wrong")
+@graded(part="B+", points=0.25, within=120.0, rules="B4 B1", symptom="wrong")
 async def test_shared_keys(cluster: Cluster) -> None:
     """Clients that share keys while shards move.
 
@@ -915,7 +562,7 @@ async def test_shared_keys(cluster: Cluster) -> None:
     await service.read_at_each_replica(clerks[0], *service.keys[:4])
 
 
-@graded(part="B+", points=0.5, within=150.0, rules="B5 B1", symptom="wrong")
+@graded(part="B+", points=0.25, within=150.0, rules="B5 B1", symptom="wrong")
 async def test_shared_keys_evil(cluster: Cluster) -> None:
     """Clients that share keys while shards move; lost, doubled and reordered messages.
 

@@ -11,11 +11,10 @@ SUITE = "shardkv"
 async def test_one_group(cluster: Cluster) -> None:
     """One group serves all shards, also if a clerk restarts or servers hang.
 
-    The only group joins. One clerk puts and appends to a key in each shard, and another clerk reads them. Looks for: a
-    group that does not learn its first configuration, or that waits for the data of shards that nobody had before.
-
-    In the simulation, a clerk then restarts and appends again. After that, each master in turn hangs, together with one
-    server of the group. That part does not count for points.
+    The only group joins. One clerk puts and appends to a key in each shard, and another clerk reads them. If your
+    course has these rules, a clerk then restarts and appends again, and each master in turn hangs, together with one
+    server of the group. Looks for: a group that does not learn its first configuration, or that waits for the data of
+    shards that nobody had before.
     """
     service = await Service.start(cluster, 1)
     await service.join(A)
@@ -25,10 +24,9 @@ async def test_one_group(cluster: Cluster) -> None:
     for key in service.keys:
         await service.append(writer, key, "+")
     await service.check_all(reader, {key: f"{key}+" for key in service.keys})
-    # `test_retry_after_several_moves` and `test_clerks_find_those_who_can` give the points for this, but move shards.
-    if cluster.world == "sim" and cluster.has_rule("A9"):
+    if cluster.has_rule("A9"):
         await append_after_restart(service, writer, reader)
-    if cluster.world == "sim" and cluster.has_rule("A13"):
+    if cluster.has_rule("A13"):
         await hang_in_turn(service, reader)
 
 
@@ -119,7 +117,7 @@ async def test_servers_hear_nothing(cluster: Cluster) -> None:
     await scenarios.silence()
 
 
-@graded(part="B+", points=1, within=90.0, rules="B4 B10")
+@graded(part="B+", points=0.5, within=90.0, rules="B4 B10")
 async def test_groups_alone(cluster: Cluster) -> None:
     """A group serves its shards while it can reach no master and no other group.
 
@@ -136,7 +134,7 @@ async def test_groups_alone(cluster: Cluster) -> None:
     await service.check_each_alone(await service.settle())
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B10", symptom="wrong")
+@graded(part="B+", points=0.25, within=90.0, rules="B10", symptom="wrong")
 async def test_clerk_remembers_the_configuration(cluster: Cluster) -> None:
     """A clerk does not ask the masters before each operation.
 

@@ -3,6 +3,7 @@
 import asyncio
 import math
 from contextlib import suppress
+from functools import partial
 
 from lab3_parameters import calls_time_out, plain_changes
 from paxosrsm_helpers import CATCH_UP_WITHIN
@@ -44,70 +45,45 @@ SUITE = "shardkv"
 # --- where the data is -----------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B2", symptom="wrong")
+@graded(part="B+", points=0.5, within=60.0, rules="B2 B3", symptom="wrong")
 async def test_nobody_serves_at_first(cluster: Cluster) -> None:
-    """Operations wait until a group joins.
+    """Operations wait until a group joins, and take effect on all its servers.
 
-    A clerk sends a Put before the only group has joined. Also looks for: a clerk that crashes when there is no group.
+    A clerk sends a Put before the only group has joined. At first, the group cannot reach the masters, and the Put gets
+    to kv-100-2. Then the two other servers can, and get the Put. kv-100-2 hears of the Join last, and must have the
+    value, too. Then it misses a second Put, and gets a Get. Also looks for: a clerk that crashes without a group.
     """
     service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")
     put = cluster.spawn(ck.put("a", "1"))
     with catches(wrong="a group that serves all shards although it has not joined."):
         await service.unanswered(put, 'Put("a", "1") by ck-1', "no group has joined")
-    await service.join(A)
-    await service.finish(put, f'Put("a", "1") by ck-1, after group {A} had joined,')
-    await service.check(ck, "a", "1")
-
-
-@graded(part="B+", points=0.5, within=150.0, rules="B6 B9 A14")
-async def test_moved_shards_are_deleted(cluster: Cluster) -> None:
-    """A shard that has moved is deleted from its old group.
-
-    There are three keys in each shard. Two more groups join. One shard moves on before its first group hears that it
-    has arrived. Then group 100 leaves and is shut down, while one server of each group is dead or cut off. After each
-    step, GetShards must show each key at only one group. Looks for: a group that keeps a copy of a shard, or that never
-    hands over its last shards; a group that no longer confirms a shard in a later configuration; a deletion that waits
-    for a certain server; a GetShards that needs the log.
-    """
-    service = await ServiceWithoutTies.start(cluster, 3)
-
-    def are_empty(said: dict[str, Shards]) -> bool:
-        return all(each.num == 0 and {has.state for has in each.shards} <= {"gone"} for each in said.values())
-
-    await service.until(are_empty, "GetShards to show configuration 0, and each shard as gone")
-    await service.join(A)
-    ck = await service.clerk("ck-1")
-    values = {key + more: key + more for key in service.keys for more in ("", "a", "b")}
-    for key, value in values.items():
-        await service.put(ck, key, value)
-    counts = [3] * service.shards
-    await service.expect_keys(counts)
-    for gid in B, C:
-        await service.join(gid)
-        await service.expect_keys(counts)
-
-    shard = await service.shard_at(A)
-    confirmations = await service.move_unconfirmed(shard, ck, values[service.keys[shard]])
-    await service.begin_move(shard, C)
-    await service.until_arrived(shard, C, 2 * A_WHILE)
-    await cluster.sleep(A_WHILE / 2)  # time for group 101 to delete its copy
-    for trap in confirmations:
-        trap.drop()
-    await service.expect_keys(counts)
-
-    away, *others = service.groups[C]
-    service.part([away], others)
-    if not calls_time_out(cluster.parameters):
-        service.part_one_way([ck.name, *service.masters, *service.servers(away)], [away])
-    for gid in A, B:
-        await cluster.kill(service.groups[gid][0])
-    await service.leave(A)
-    await service.expect_keys(counts, away)
-    await service.until(lambda said: away in said, f"{away} to answer GetShards without the rest of its group")
-    for name in (away, *service.groups[A][1:]):
-        await cluster.kill(name)
-    await service.check_all(ck, values, f"the other groups reported all keys before group {A} was killed")
+    *quick, slow = service.groups[A]
+    service.part(service.masters, service.groups[A])
+    service.corner(ck, *service.masters, slow)
+    replies = cluster.trap(ck.name, slow, replies=True, holds=False)
+    join = cluster.spawn(service.change(Join(A, service.groups[A])))
+    await replies.next(2 * A_WHILE)
+    service.part([*service.masters, *quick])
+    service.corner(ck, *service.masters, *quick)
+    await cluster.finishes(put, 3 * A_WHILE)  # in some solutions, only that server asks the masters
+    await cluster.sleep(A_WHILE / 5)  # time for it to apply the Put
+    service.reconnect_groups()
+    await service.finish(join, f"Join({A}, …) by mck")
+    with catches(hang="a group that remembers a request which it has refused."):
+        await service.finish(put, f'Put("a", "1") by ck-1, after group {A} had joined,')
+    with catches(lost="a server that applies a configuration when it hears of it, and not through the log."):
+        await service.check_as_leader(ck, slow, "a", "1", f"that was put while {slow} could reach no master")
+    await cluster.cut_off(slow, service.groups[A])
+    service.corner(ck, *service.masters, *quick)
+    await service.put(ck, "b", "2")
+    service.corner(ck, *service.masters, slow)
+    get = cluster.spawn(ck.get("b"))
+    await cluster.finishes(get, A_WHILE / 5)
+    service.part()
+    with catches(lost="a server that answers Gets from its own data, without its group's log."):
+        value = await service.finish(get, f'Get("b") by ck-1, after {slow} was connected again,')
+        expect_value(ck, "b", value, "2", f"that was put while {slow} was cut off from its group")
 
 
 @graded(part="B+", points=0.5, within=150.0, rules="B6 A14", long=True, symptom="wrong")
@@ -208,7 +184,7 @@ async def test_last_group_leaves(cluster: Cluster) -> None:
     While there is no group, no request may be answered. Then another group joins, leaves, and joins again. Before each
     Leave, the reply to an Append is lost. At last, the first group gets all shards back. Looks for: a group that
     deletes its data or its duplicate table although no other group can take it, or serves that copy after it has passed
-    it on; a group that continues to answer because there is no other group.
+    it on; a group that continues to answer because there is no other group, or that reports its shards as gone.
     """
     service = await Service.start(cluster, 2, A)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -219,6 +195,7 @@ async def test_last_group_leaves(cluster: Cluster) -> None:
         retry = await service.write_unheard(unheard, leaving, key, Clerk.append)
         await service.leave(leaving)
         await service.until_leaving(0, leaving)
+        await service.expect_kept(0, leaving, "there is no other group")
         for name in service.groups[leaving]:
             cluster.untap(name)
         get = cluster.spawn(ck.get("1"))
@@ -329,10 +306,19 @@ async def test_untouched_shards_go_on(cluster: Cluster) -> None:
     await service.check_all(ck, values)
 
 
+async def is_deleted(service: Service, shard: int, gid: int) -> bool:
+    """Whether a server of this group reports a shard as gone."""
+    return bool(await service.deleted_at(shard, gid))
+
+
 async def join_without(service: Service, ck: Clerk, other: Clerk, blocked: int, reachable: int) -> None:
     """Let group C join while it is cut off from one group. It must serve the shards that it gets from the other one."""
+    cluster = service.cluster
     before = (await service.config()).shards
-    service.part_groups(blocked, C)
+    deletes_shards = await is_deleted(service, before.index(B), A)
+    calls = service.hold_between(blocked, C)
+    if not calls_time_out(cluster.parameters):
+        service.part_groups(blocked, C)
     await service.join(C)
     after = (await service.config()).shards
     given = {gid: [s for s in range(service.shards) if (before[s], after[s]) == (gid, C)] for gid in (A, B)}
@@ -341,12 +327,21 @@ async def join_without(service: Service, ck: Clerk, other: Clerk, blocked: int, 
             assert shards, f"group {C} got no shard from group {gid} when it joined: the shards are at {after}"
     await service.until_leaving(given[blocked][0], blocked)
     key = service.keys[given[blocked][0]]
-    get = service.cluster.spawn(other.get(key))
+    get = cluster.spawn(other.get(key))
     for shard in given[reachable]:
         hint = f"the Join of group {C} took its shard from group {reachable}"
         await service.check(ck, service.keys[shard], service.keys[shard], hint)
     hint = f"its shard now belongs to group {C}, which is cut off from group {blocked}"
     await service.unanswered(get, f'Get("{key}") by ck-2', hint)
+    if deletes_shards:  # other tests demand that
+        shard = given[reachable][0]
+        what = f"group {reachable} to report shard {shard} as gone, while group {C} was cut off from group {blocked}"
+        with (
+            catches(hang="a group that confirms no shard until it has all of them."),
+            about(shard=shard, rules="B15 B6"),
+        ):
+            await cluster.until(partial(is_deleted, service, shard, reachable), SETTLE_WITHIN, what, every=0.1)
+    calls.release()
     service.part()
     expect_value(other, key, await service.finish(get, f'Get("{key}") by ck-2, after the partition had ended,'), key)
     await service.settle()
@@ -357,8 +352,9 @@ async def join_without(service: Service, ck: Clerk, other: Clerk, blocked: int, 
 async def test_served_as_they_arrive(cluster: Cluster) -> None:
     """A shard is served as soon as it has arrived.
 
-    A third group gets shards from two other groups, but one of these two cannot reach the third group. Then the Join is
-    undone, and repeated while the other one is cut off.
+    A third group gets shards from two other groups, but all calls between it and one of these two hang. (They fail if
+    your course has no timeouts.) The shards of the other one must arrive. If your groups delete shards, it must also
+    delete them. Then the Join is undone, and repeated while the other one is cut off.
     """
     cluster.lose_replies_at_cuts()
     service = await ServiceWithoutTies.start(cluster, 3, A, B)
@@ -458,10 +454,8 @@ async def use_odd_sizes(cluster: Cluster, name: str, shards: int, masters: int, 
     config = await service.settle()
     with about_config(service.mck):
         assert config.shards == [large] * shards, f"only group {large} is left, but {owners(config)}"
-    await service.give_time(2 * A_WHILE)
-    await cluster.kill(f"{name}-solo")
     await service.check_all(ck, {key: key for key in keys})
-    for server in (*service.masters, *service.groups[large], *service.groups[last]):
+    for server in (*service.masters, *service.servers()):
         if cluster.running(server):
             await cluster.kill(server)
 
@@ -472,48 +466,11 @@ async def test_groups_of_any_size(cluster: Cluster) -> None:
 
     One service has three shards and one master, and a second has sixteen shards and five masters. Each Join lists the
     servers in a different order than their command lines do. The first group has only one server, which starts last.
-    Later a server of the largest group dies, and shards move although no clerk writes. The first group is shut
-    down after it has left. Looks for: code that assumes a fixed number of shards, masters or servers; a shard that
-    moves only while clerks write.
+    Later a server of the largest group dies, and shards move although no clerk writes. Looks for: code that assumes a
+    fixed number of shards, masters or servers; a shard that moves only while clerks write.
     """
     await use_odd_sizes(cluster, "few", shards=3, masters=1, dies=0)
     await use_odd_sizes(cluster, "many", shards=16, masters=5, dies=-1)
-
-
-@graded(part="B+", points=1, within=120.0, rules="B3 B8 B16")
-async def test_changes_pile_up(cluster: Cluster) -> None:
-    """Many configurations come while the first cannot be carried out.
-
-    Two groups cannot reach each other. Meanwhile new configurations move shards back and forth between them, and each
-    group leaves and joins again. Then the links are repaired. Looks for: a group that skips a configuration, or that
-    begins with one before the previous one is complete.
-    """
-    service = await Service.start(cluster, 2, A, B)
-    clerks = [await service.clerk(f"ck-{client}") for client in range(4)]
-    config = await service.config()
-    shards = [shards_of(config, A)[0], shards_of(config, B)[0]]
-    keys = [service.keys[shards[client % 2]] for client in range(4)]
-    for client, ck in enumerate(clerks):
-        await service.append(ck, keys[client], token(client, 0))
-    service.part_groups(A, B)
-    await service.move(shards[0], B)
-    appends = [cluster.spawn(ck.append(keys[client], token(client, 1))) for client, ck in enumerate(clerks)]
-    for gid in (A, B, A):
-        await service.move(shards[1], gid)
-        await service.move(shards[0], gid)
-    if not plain_changes(cluster.parameters):
-        for gid in (B, A):
-            await service.leave(gid)
-            await service.join(gid)
-    await cluster.sleep(A_WHILE)
-    service.part()
-    await service.settle(within=2 * SETTLE_WITHIN)
-    for client, append in enumerate(appends):
-        await service.finish(append, f"an Append that ck-{client} sent while the groups could not reach each other")
-    for first in (0, 1):
-        counts = [2 if client % 2 == first else 0 for client in range(4)]
-        await service.check_tokens(clerks[0], keys[first], counts)
-    await service.read_at_each_replica(clerks[0], *keys[:2])
 
 
 @graded(part="B+", points=0.5, within=120.0, rules="B4 B8", symptom="hang")
@@ -643,9 +600,7 @@ async def test_retry_where_the_shard_has_moved(cluster: Cluster) -> None:
 
     An Append is executed, but its reply is lost. The shard moves, and the clerk sends the Append again. It first asks
     servers that do not serve the shard, and then a server of the new group that can get the shard only from its log.
-
-    In the simulation, a second clerk then retries at the new group after another shard has arrived there, with an older
-    entry for this clerk. That part does not count for points.
+    A second clerk then retries at the new group after another shard has arrived there, with an older entry for it.
     """
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
@@ -676,11 +631,9 @@ async def test_retry_where_the_shard_has_moved(cluster: Cluster) -> None:
             "ck-1 did one Append, whose replies were lost at first",
         )
     await service.read_at_each_replica(ck, service.keys[shard])
-    # `test_arriving_notes_replace_none` gives the points for this, but its shard returns to a group that has had it.
-    if cluster.world == "sim":
-        config = await service.config()
-        here = next(each for each in shards_of(config, B, 2) if each != shard)
-        await retry_after_an_arrival(service, await service.clerk("ck-3"), B, here, shards_of(config, A)[0])
+    config = await service.config()
+    here = next(each for each in shards_of(config, B, 2) if each != shard)
+    await retry_after_an_arrival(service, await service.clerk("ck-3"), B, here, shards_of(config, A)[0])
 
 
 async def retry_after_an_arrival(service: Service, ck: Clerk, gid: int, here: int, there: int) -> None:

@@ -7,7 +7,7 @@ from catching_up import catches_up
 from lab3_parameters import calls_time_out
 from lab3_recovery import check_master_recovery
 from paxos_helpers import small_slack
-from shardmaster_answers import check_masters
+from shardmaster_answers import check_answers, check_masters
 from shardmaster_helpers import (
     BUSY_LOOP,
     MEGABYTE,
@@ -149,11 +149,12 @@ async def test_late_retries_of_join_and_leave(cluster: Cluster) -> None:
 
 @graded(part="A+", points=1, within=90.0, rules="A9", symptom="wrong")
 async def test_two_masters_propose_one_move(cluster: Cluster) -> None:
-    """A Move that two masters propose is executed once.
+    """A change that two masters propose is executed once.
 
     A clerk sends a Move to sm-0, which is cut off and cannot answer. Then it sends the Move to sm-1 and gets an answer.
     Another clerk moves the shard back. When sm-0 is connected again, it still has to propose the first Move. The test
-    repeats this four times. In the end, each master gets a Query.
+    does this twice, then with a Join, and then with the Leave of a group whose Join sm-0 has missed. In the end, each
+    master gets a Query.
     """
     masters = await Masters.start(cluster)
     ck, other, at_0 = (
@@ -162,21 +163,31 @@ async def test_two_masters_propose_one_move(cluster: Cluster) -> None:
         await masters.clerk("mck-0", 0),
     )
     await two_groups(masters, other)
-    with catches(wrong="masters that look for duplicates when a request arrives, but not when it is executed."):
-        for _ in range(4):
-            masters.part("0", "12")
-            masters.corner(ck, 0)
-            move = cluster.spawn(ck.ask(Move(0, 2)))
-            await cluster.sleep(cluster.random.uniform(0.1, 0.5))
-            masters.corner(ck, 1)
-            await masters.finish(move, "Move(0, 2) by mck-1, which could reach sm-1,")
-            await other.move(0, 1)
-            masters.part("012")
-            await at_0.query()
-            await cluster.sleep(A_WHILE / 2)
+    moves, join, leave = (Move(0, 2), Move(0, 1)), Join(7, ["x"]), Leave(7)
+    turns: list[tuple[Change, Change]] = [moves, moves, (join, leave), (leave, join)]
+    for change, opposite in turns:
+        masters.part("0", "12")
+        if change is leave:
+            await other.do(join)
+        masters.corner(ck, 0)
+        request = cluster.spawn(ck.ask(change))
+        await cluster.sleep(cluster.random.uniform(0.1, 0.5))
+        masters.corner(ck, 1)
+        await masters.finish(request, f"{said(change)} by mck-1, which could reach sm-1,")
+        await other.query()
+        check_answers(masters.asked)
+        await other.do(opposite)
+        before = await other.query()
+        masters.part("012")
+        await at_0.query()
+        await cluster.sleep(A_WHILE / 2)
+        hint = f"the last change was {said(opposite)} by mck-2, after {said(change)} by mck-1 was answered"
+        with (
+            catches(wrong="masters that look for duplicates when a request arrives, but not when it is executed."),
+            about(shard=change.shard if isinstance(change, Move) else None, servers=[ck.name]),
+        ):
             for clerk in (at_0, other):
-                with about(shard=0, servers=[ck.name]):
-                    await clerk.check_shard(0, 1, "mck-2 moved it back after the Move of mck-1 was answered")
+                clerk.expect_number(await clerk.query(), before.num, hint)
     await check_masters(masters)
 
 
@@ -490,8 +501,9 @@ async def test_master_that_lost_its_memory(cluster: Cluster) -> None:
     """A master that lost its memory does not count towards a majority, and gives no wrong answer.
 
     sm-0 and sm-2 let group 1 join while sm-1 is cut off. Then sm-2 restarts without memory, and sm-0 is cut off.
-    Neither sm-1 nor sm-2 knows about group 1. In the end, a new clerk asks sm-2 first. sm-2 need not answer, but any
-    answer must be right. Also looks for: a clerk that stays with a master that refuses.
+    Neither sm-1 nor sm-2 knows about group 1. Then sm-2 restarts a second time. In the end, a new clerk asks sm-2
+    first. sm-2 need not answer, but any answer must be right. Also looks for: a clerk that stays with a master that
+    refuses.
     """
     masters = await Masters.start(cluster)
     at = await masters.clerk_each()
@@ -502,6 +514,9 @@ async def test_master_that_lost_its_memory(cluster: Cluster) -> None:
     masters.part("12", "0")
     await cluster.restart("sm-2")
     query = cluster.spawn(at[1].ask(NEWEST))
+    await cluster.finishes(query, 2 * A_WHILE)
+    await cluster.kill("sm-2")
+    await cluster.restart("sm-2")
     await cluster.finishes(query, 2 * A_WHILE)
     masters.part("012")
     config = await masters.finish(query, f"Query(-1) by {at[1].name}, after the partition had ended,")

@@ -9,13 +9,6 @@ SERVER = "shardkv/server.py"
 IN_PLAIN = [
     Mistake(
         "",
-        "a group applies one configuration in each tick",
-        "After an outage, its new shards wait for a long time.",
-        (Edit(SERVER, "return True", "return False"),),
-        ("test_group_that_missed_configurations",),
-    ),
-    Mistake(
-        "",
         "GetShards goes through the log",
         "A server without a majority reports nothing.",
         (
@@ -47,25 +40,6 @@ IN_PLAIN = [
     ),
     Mistake(
         "",
-        "a second copy of a shard replaces its values and its table",
-        "The writes between the two copies are lost.",
-        (
-            Edit(
-                CORE,
-                """
-                case Install() if entry.num == self.config.num and entry.shard in self.arriving:
-                    del self.arriving[entry.shard]
-                """,
-                """
-                case Install() if entry.num == self.config.num:
-                    self.arriving.pop(entry.shard, None)
-                """,
-            ),
-        ),
-        ("test_late_data_of_a_shard",),
-    ),
-    Mistake(
-        "",
         "a fetch gets the newest copy of the shard, whichever move it belongs to",
         "A group that is behind hands over the values of an earlier move.",
         (
@@ -78,20 +52,7 @@ IN_PLAIN = [
                 """,
             ),
         ),
-        ("test_shard_returns_at_once",),
-    ),
-    Mistake(
-        "",
-        "a shard is confirmed only in the configuration of its move",
-        "If the new group has gone on, the old group keeps its copy forever.",
-        (
-            Edit(
-                SERVER,
-                "waits = num < request.num or (num == request.num and request.shard in self.group.arriving)",
-                "waits = num != request.num or request.shard in self.group.arriving",
-            ),
-        ),
-        ("test_moved_shards_are_deleted",),
+        ("test_changes_pile_up",),
     ),
     Mistake(
         "",
@@ -105,19 +66,6 @@ IN_PLAIN = [
             ),
         ),
         ("test_moved_shards_are_deleted",),
-    ),
-    Mistake(
-        "",
-        "a group fetches its shards in the order of their numbers",
-        "An unreachable group holds up the shards of other groups.",
-        (
-            Edit(
-                SERVER,
-                "for shard, servers in self.group.arriving.items():",
-                "for shard, servers in list(self.group.arriving.items())[:1]:",
-            ),
-        ),
-        ("test_served_as_they_arrive",),
     ),
     Mistake(
         "",
@@ -212,35 +160,6 @@ IN_PLAIN = [
 ]
 
 IN_CONVERSATIONS = [
-    Mistake(
-        "",
-        "a group asks another server only after a failed call",
-        "A server that is cut off from its group answers that it is not ready, forever.",
-        (
-            Edit(
-                SERVER,
-                "self.host = host",
-                """
-                self.host = host
-                self.turn = 0
-                """,
-            ),
-            Edit(
-                SERVER,
-                "answer = await self.host.call(self.host.random.choice(servers), request, timeout=ANSWER_TIMEOUT)",
-                "answer = await self.host.call(servers[self.turn % len(servers)], request, timeout=ANSWER_TIMEOUT)",
-            ),
-            Edit(
-                SERVER,
-                "except CallFailed:",
-                """
-                except CallFailed:
-                    self.turn += 1
-                """,
-            ),
-        ),
-        ("test_lagging_server_hands_nothing_over",),
-    ),
     Mistake(
         "",
         "a restarted server fetches its copies without their duplicate tables",

@@ -29,7 +29,7 @@ TUNED_ON = {
     "a late Get lowers its client's number": "test_late_duplicate",
     "an idle replica catches up by one instance for each probe": "test_catches_up_from_whoever_knows",
     "a Put of the current value is not recorded": "test_two_servers_propose_one_operation",
-    "a deletion removes every copy of its shard": "test_shard_returns_at_once",
+    "a deletion removes every copy of its shard": "test_late_messages_of_a_move",
     "the last group keeps only the values when it leaves": "test_last_group_leaves",
     "a replica steps over forgotten instances": "test_lost_memory",
     "the last group still keeps its shards aside after it has passed them on": "test_last_group_leaves",
