@@ -10,11 +10,11 @@ from typing import Any, Final
 
 import shardmaster_helpers
 from lab2_recovery import majority_of_voters
-from shardkv_helpers import SETTLE_WITHIN, Reports, Service, state_of
+from shardkv_helpers import SETTLE_WITHIN, A, B, Reports, Service, state_of
 from shardmaster_answers import check_answers
 from shardmaster_helpers import NEWEST, Asked, Masters, check_history, check_order
 
-from common.protocol import NOBODY, Config, Query
+from common.protocol import NOBODY, Config, Query, Shards
 from labs.testing import A_WHILE, ANSWER_WITHIN, Clerk, about
 
 DELETE_WITHIN: Final = 20.0
@@ -42,12 +42,15 @@ async def check_master_recovery(masters: Masters, pending: Pending, reader: shar
         return []
     within = None if cluster.unhurried else 3 * ANSWER_WITHIN
     await masters.finish_after_faults(pending, within)
+    answering = []
     for number, name in enumerate(masters.names):
         if name in voters:
             await (await masters.clerk_at(number)).query()
-        elif cluster.running(name):
-            await masters.query_restarted(number)
+        elif cluster.running(name) and await masters.query_restarted(number):
+            answering.append(name)
     configs = await _common_history(masters, voters)
+    for name in answering:
+        await masters.check_restarted(name, configs[1:][-COMPARED_CONFIGURATIONS:], may_grow=True)
     if voters == masters.names and cluster.has_rule("A8"):
         await _check_forgetting(masters)
     return configs
@@ -77,10 +80,11 @@ def _is_historical(one: Asked, configs: Sequence[Config]) -> bool:
 
 async def _check_forgetting(masters: Masters) -> None:
     """Min needs to grow only while there are agreements, and a Query may need none. So each master gets changes."""
+    before = {name: await masters.lowest(name) for name in masters.names}
     for gid, ck in enumerate(3 * await masters.clerk_each(), start=1_000_000):
         await ck.join(gid)
     for name in masters.names:
-        await masters.until_forgotten(name, 0, "each master has applied several changes since the failures")
+        await masters.until_forgotten(name, before[name], "each master has applied several changes since the failures")
 
 
 async def check_group_recovery(service: Service, pending: Pending, reader: Clerk, keys: Sequence[str]) -> None:
@@ -90,29 +94,65 @@ async def check_group_recovery(service: Service, pending: Pending, reader: Clerk
     """
     cluster = service.cluster
     if not all(majority_of_voters(cluster, group) for group in (service.masters, *service.groups.values())):
-        get = cluster.spawn(reader.get(keys[0]))
-        await cluster.finishes(get, A_WHILE)
-        cluster.cancel(get, *pending)
+        reading = cluster.spawn(_read(reader, keys))
+        await cluster.finishes(reading, A_WHILE)
+        cluster.cancel(reading, *pending)
         return
     await service.finish_after_faults(pending, service.limit(3 * ANSWER_WITHIN))
     await service.settle_after_faults(reader, *cluster.restarted, within=3 * SETTLE_WITHIN)
     if all(map(cluster.has_rule, ("A9", "A14", "B6", "B9"))):
         await _check_deletion(service)
+    if service.masters_push and cluster.has_rule("B14"):
+        await service.change_at_each_master(majority_of_voters(cluster, service.masters), A, B)
     if all(map(cluster.has_rule, ("A9", "A14", "B10"))):
         service.isolate_groups()
-    await service.read_at_each_replica(reader, *keys, within=A_WHILE)
+    await _read_at_each_voter(service, reader, keys)
+    for name in service.servers():
+        if name in cluster.restarted and cluster.running(name):
+            await _read_at_restarted(service, reader, keys, name)
+
+
+async def _read(reader: Clerk, keys: Sequence[str]) -> None:
+    """Read these keys. The check of the history judges the values."""
+    for key in keys:
+        await reader.get(key)
+
+
+async def _read_at_each_voter(service: Service, reader: Clerk, keys: Sequence[str]) -> None:
+    groups = [majority_of_voters(service.cluster, group) for group in service.groups.values()]
+    for number in range(max(map(len, groups))):
+        voters = [group[number % len(group)] for group in groups]
+        service.corner(reader, *service.masters, *voters)
+        for key in keys:
+            what = f'Get("{key}") by {reader.name}, which reached only the masters and {", ".join(voters)},'
+            await service.answer(reader.get(key), what, service.limit(3 * ANSWER_WITHIN))
+
+
+async def _read_at_restarted(service: Service, reader: Clerk, keys: Sequence[str], name: str) -> None:
+    """It need not answer. So the clerk reaches the voters of the other groups, and those of its own after a while."""
+    group = service.groups[service.group_of(name)]
+    service.corner(reader, *service.masters, name, *service.servers(*group, *service.cluster.restarted))
+    reading = service.cluster.spawn(_read(reader, keys))
+    await service.cluster.finishes(reading, A_WHILE)
+    service.free(reader)
+    await service.finish(reading, f"a last Get by {reader.name}", service.limit(3 * ANSWER_WITHIN))
 
 
 async def _check_deletion(service: Service) -> None:
     config = await service.config()
 
-    def has_only_own_shards(said: Reports) -> bool:
-        for name, report in said.items():
-            for shard, owner in enumerate(config.shards):
-                if state_of(report, shard) != ("serving" if owner == service.group_of(name) else "gone"):
-                    return False
-        return True
+    def is_right(name: str, report: Shards) -> bool:
+        gid = service.group_of(name)
+        if gid in config.groups and report.num != config.num:
+            return False
+        if any(has.keys for has in report.shards if has.state == "gone"):
+            return False
+        expected = ["serving" if owner == gid else "gone" for owner in config.shards]
+        return [state_of(report, shard) for shard in range(len(expected))] == expected
 
-    what = f"each server to have exactly the shards of its group in configuration {config.num}"
-    with about(rules="A14 B6 B9"):
+    def has_only_own_shards(said: Reports) -> bool:
+        return all(is_right(name, report) for name, report in said.items())
+
+    what = f"each group to be in configuration {config.num}, and each server to have data of its own shards only"
+    with about(rules="A14 B3 B6 B9"):
         await service.until(has_only_own_shards, what, *service.cluster.restarted, within=DELETE_WITHIN)

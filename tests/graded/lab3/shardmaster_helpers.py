@@ -662,12 +662,13 @@ class Masters(Waiting):
         await cluster.finishes(query, A_LONG_WHILE * cluster.patience)
         cluster.cancel(query)
 
-    async def query_restarted(self, number: int) -> None:
-        """Ask a restarted master for the newest configuration. Any answer is recorded in `asked`."""
+    async def query_restarted(self, number: int) -> bool:
+        """Ask a restarted master for the newest configuration. Return whether it answers. `asked` has the answer."""
         ck = await self._cornered_clerk(f"mck-after-restart-{len(self.cluster.names)}", number)
         query = self.cluster.spawn(ck.ask(NEWEST))
-        await self.cluster.finishes(query, 2 * A_WHILE)
+        is_answered = await self.cluster.finishes(query, 2 * A_WHILE)
         self.cluster.cancel(query)
+        return is_answered
 
     async def query_after_missing(self, number: int, change: Awaitable[object], num: int = -1) -> Config:
         """Make a change while no other master can call this one, and return its answer to a Query that comes after it.
@@ -817,10 +818,13 @@ class Masters(Waiting):
         await ck.expect_history(configs, f"that was the answer before {away} was cut off")
         self.cluster.partition(self.names)
 
-    async def check_restarted(self, name: str, configs: Sequence[Config]) -> None:
-        """Check that a restarted master returns these configurations, as long as it answers."""
+    async def check_restarted(self, name: str, configs: Sequence[Config], may_grow: bool = False) -> None:
+        """Check that a restarted master returns these configurations, as long as it answers.
+
+        The last one must be the newest, unless `may_grow` is set as in `agreed_by`.
+        """
         ck = await self._cornered_clerk(f"mck-after-restart-{len(self.cluster.names)}", self.names.index(name))
-        for index in range(-1, len(configs)) if configs else ():
+        for index in range(0 if may_grow else -1, len(configs)) if configs else ():
             config = configs[index]
             num = -1 if index == -1 else config.num
             query = self.cluster.spawn(self.cluster.call(ck.name, Query(num), timeout=None))

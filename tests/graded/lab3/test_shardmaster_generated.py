@@ -7,13 +7,22 @@ from typing import Final, Literal
 from lab3_parameters import calls_time_out, plain_changes
 from lab3_recovery import check_master_recovery
 from replica_player import ReplicaPlayer
-from shardmaster_helpers import Change, Clerk, Masters, check_fewest_moves, said
+from shardmaster_helpers import Change, Clerk, Masters, changes_nothing, check_fewest_moves, explain, said
 
-from common.protocol import Join, Leave, Move, Query
+from common.protocol import Config, Join, Leave, Move, Query
 from labs.testing import Cluster, ProgramStep, Swarm, about, graded, step
 
 SUITE = "shardmaster"
 FIRST_GROUPS: Final = (1, 2, 3)
+
+
+def check_has_effect(before: Config, after: Config) -> None:
+    """Check that a configuration was not made by a change that must have no effect."""
+    change = explain(before, after)
+    if change is None or changes_nothing(before, change):
+        difference = "only in its number" if change is None else f"by {said(change)}, which must change nothing"
+        with about(rules="A7"):
+            raise AssertionError(f"configuration {after.num} differs from {before.num} {difference}")
 
 
 class MastersPlayer(ReplicaPlayer):
@@ -95,9 +104,11 @@ class MastersPlayer(ReplicaPlayer):
     async def check(self) -> None:
         configs = await check_master_recovery(self.masters, self.pending, self.reader)
         for before, after in pairwise(configs):
-            if before.groups != after.groups:
-                with about(answers=[after, before], is_computation=True):
+            with about(answers=[after, before], is_computation=True):
+                if before.groups != after.groups:
                     check_fewest_moves(before, after)
+                elif self.cluster.has_rule("A7"):
+                    check_has_effect(before, after)
 
 
 @graded(part="A+", points=0, within=600.0, rules="A1 A2 A3 A5 A6 A10", player=MastersPlayer)
