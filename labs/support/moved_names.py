@@ -105,6 +105,9 @@ FORMER_TITLES = {
     "One or two lost Pings, or a late reply to one, do no harm": "One or two lost Pings do not count as a death",
     "A Put waits for a silent backup until it replies or leaves the view": "A silent backup confirms nothing",
     "Any majority can decide, and the other peers can learn its decisions": "Any majority can decide, whoever is in it",
+    "A late promise counts neither for a later ballot nor as a vote": (
+        "A late promise for an earlier ballot does not count for a later one"
+    ),
     "One group serves all shards, also if a clerk restarts or servers hang": "One group serves all shards",
     "A change that two masters propose is executed once": "A Move that two masters propose is executed once",
     "Operations wait until a group joins, and take effect on all its servers": "Operations wait until a group joins",

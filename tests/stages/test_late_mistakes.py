@@ -21,7 +21,8 @@ from tests.stages.solutions import EDITIONS, LABS, course_of, failures_in, secti
 
 PASSED_EARLY = {
     "pbservice::test_transfer_begins_again": "a transfer in several messages needs a defence against late ones",
-    "paxos::test_late_vote": "a second proposer competes",
+    "paxos::test_late_promise": "a reply can be late only if its phase has ended without it",
+    "paxos::test_late_vote": "a reply can be late only if its phase has ended without it",
     "paxos::test_peer_that_hears_no_answer": "calls hang, and only the default timeout saves the earlier solution",
     "shardmaster::test_clerk_restarts": "only a clerk that numbers its requests can make the mistake",
     "shardkv::test_sweep_of_a_get": "a sweep stops every step, including those of a deletion",

@@ -91,4 +91,4 @@ def test_stage_3_of_paxos_also_asks_something_of_a_phase_that_already_ends_at_a_
     file = tmp_path / "mine/lab2_kvpaxos/paxos/paxos.py"
     file.write_text(re.sub(r"if STAGE >= 3 and \(.*:", "if self._is_majority(votes):", file.read_text()))
     test = ["test", "paxos::test_hanging_minority", "--world=sim", "--seed=1", "--submission=mine"]
-    assert "px-2 had promised a ballot" in " ".join(run_lab(*test, folder=tmp_path, status=1).stdout.split())
+    assert "pa-3 had promised a rival's ballot" in " ".join(run_lab(*test, folder=tmp_path, status=1).stdout.split())

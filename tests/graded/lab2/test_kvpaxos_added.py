@@ -97,7 +97,7 @@ async def test_dead_majority(cluster: Cluster) -> None:
     cluster.cancel(put, get)
 
 
-@graded(part="B+", points=1.5, within=60.0, rules="B9 A8", symptom="wrong")
+@graded(part="B+", points=1.25, within=60.0, rules="B9 A8", symptom="wrong")
 async def test_two_halves_answer_nothing(cluster: Cluster) -> None:
     """Half of the servers are no majority.
 
@@ -591,15 +591,15 @@ async def test_two_servers_propose_one_operation(cluster: Cluster) -> None:
 
     kv-0 is cut off. A clerk sends it an Append, gets no answer, and then asks kv-1, which answers. This happens three
     times. Then kv-0 is connected again and gets the fourth Append, while it still has to propose the first three. The
-    test does all of this twice. At last, kv-0 gets late copies of a Get, an Append and a Put, after their clerk has
-    written and read again. Also looks for: a Get that lowers or deletes its client's number in the duplicate table; a
-    Put that changes nothing and is not recorded.
+    test does all of this twice. Only the first call to kv-0 has to time out; the others fail soon. At last, kv-0 gets
+    late copies of a Get, an Append and a Put, after their clerk has written and read again. Also looks for: a Get that
+    lowers or deletes its client's number in the duplicate table; a Put that changes nothing and is not recorded.
     """
     service = await Service.start(cluster, 3)
     ck, other = await service.clerk("ck-1", 0, 1), await service.clerk("ck-2", 0)
     # In a course without rule A13, a clerk asks another server only when its call has failed.
     has_timeouts = cluster.parameters.get("timeouts", True)
-    to_fail = [] if has_timeouts else cluster.trap(ck.name, "kv-0", count=math.inf, holds=False).caught
+    requests = cluster.trap(ck.name, "kv-0", count=math.inf, holds=False)
     with catches(
         twice="a server that looks for duplicates only when a request arrives, or compares it only with the previous "
         "one."
@@ -612,8 +612,9 @@ async def test_two_servers_propose_one_operation(cluster: Cluster) -> None:
             await cluster.sleep(cluster.random.uniform(0.1, 0.5))
             if number % 4 < 3:
                 service.corner(ck, 1)
-                for request in to_fail:
-                    request.hang_up()
+                if number > 0 or not has_timeouts:
+                    for request in requests.caught:
+                        request.hang_up()
             else:
                 service.part("012")
             await service.finish(append, 'Append("k", …) by ck-1, which could reach a server in a majority,')

@@ -2,7 +2,7 @@
 
 from kvpaxos_helpers import Service
 
-from labs.testing import Cluster, catches, graded
+from labs.testing import A_WHILE, Cluster, catches, graded
 
 SUITE = "kvpaxos"
 
@@ -53,3 +53,18 @@ async def test_late_write(cluster: Cluster) -> None:
     scenarios = await service.scenarios()
     await scenarios.late_change()
     await service.read_at_each_server("any")
+
+
+@graded(part="B+", points=0.25, within=60.0, rules="B10 A8")
+async def test_lone_server(cluster: Cluster) -> None:
+    """The only server of a service is a majority.
+
+    It gets a Put, is idle for a second, and gets an Append and a Get. Looks for: code that needs another server, for
+    example to wait for its reply or to choose it at random.
+    """
+    service = await Service.start(cluster, 1)
+    ck = await service.clerk("ck-1")
+    await service.put(ck, "a", "1")
+    await cluster.sleep(A_WHILE)
+    await service.append(ck, "a", "2")
+    await service.check(ck, "a", "12")

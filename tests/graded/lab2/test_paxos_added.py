@@ -5,7 +5,6 @@ import math
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
-from itertools import islice
 from typing import Final
 
 from lab2_recovery import check_peers
@@ -76,7 +75,7 @@ async def test_any_value(cluster: Cluster) -> None:
         await peers.expect_decided(4, "")
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A7 A12", symptom="wrong")
+@graded(part="A+", points=0.25, within=90.0, rules="A7 A12", symptom="wrong")
 async def test_nothing_to_agree_on(cluster: Cluster) -> None:
     """Peers exchange no messages when there is nothing to agree on.
 
@@ -260,9 +259,10 @@ async def test_not_forgotten_too_early(cluster: Cluster) -> None:
     """No instance is forgotten while one peer may still need it.
 
     px-2 is cut off while five instances are decided. The other two call Done() for them and continue. Then px-2
-    proposes another value in each of these instances, and calls Done() for three. Looks for: a peer that forgets an
-    instance as soon as its own application has called Done() for it; a peer that reports an instance as Forgotten
-    because it has never heard of it; a peer that also forgets the instance with the number Min().
+    proposes another value in the last three, and must learn all five decisions. (If the course lets a proposer announce
+    only once, it proposes in all five.) At last it calls Done() for three. Looks for: a peer that forgets an instance,
+    or stops announcing it, as soon as its own application has called Done() for it; a peer that reports an instance as
+    Forgotten because it has never heard of it; a peer that also forgets the instance with the number Min().
     """
     peers = await Peers.start(cluster, 3)
     part(cluster, "01", "2")
@@ -277,11 +277,17 @@ async def test_not_forgotten_too_early(cluster: Cluster) -> None:
         await peers.propose(number, 5 + number, "z")
     for seq in range(7):
         await peers.until_decided(seq, count=2)
+    announced = range(2 if cluster.has_rule("A9") else 0)
+    if announced:
+        await cluster.sleep(A_WHILE)  # an announcement that is still under way would hide that it is the last one
     part(cluster, "012")
-    for seq in range(5):
+    for seq in range(len(announced), 5):
         await peers.propose(2, seq, "late")
-    for seq in range(5):
+    for seq in range(len(announced), 5):
         await peers.until_decided(seq)
+    with catches(hang="a proposer that stops announcing before all peers are done."), about(rules="A9 A12"):
+        for seq in announced:
+            await peers.until_decided(seq, hint="px-2 has not called Done(), so it still needs this decision")
     for seq in range(3):  # one at a time, because a late announcement could restore an instance that was freed
         hint = f"px-2 has not called Done({seq + 1})"
         await peers.finish(2, seq)
@@ -412,7 +418,7 @@ async def test_late_messages_are_forgotten(cluster: Cluster) -> None:
         await until_freed(cluster, before, allowed, since, f"instances 3 to {last} are below Min()")
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A5 A12", symptom="wrong")
+@graded(part="A+", points=0.25, within=60.0, rules="A5 A12", symptom="wrong")
 async def test_forgotten_proposal_ends(cluster: Cluster) -> None:
     """A proposer stops when its instance is forgotten.
 
@@ -427,10 +433,9 @@ async def test_forgotten_proposal_ends(cluster: Cluster) -> None:
             cluster.tap(name, Faults(request_lost=share), sources=["px-2"])
 
     lose_requests(1.0)
-    await cluster.sleep(A_WHILE)
     idle = await peers.calls_within(2 * A_WHILE)
     await peers.propose(2, 0, "lonely")
-    await cluster.sleep(A_WHILE)
+    await cluster.sleep(STEP)
     await peers.finish_everywhere(0)
     for seq in range(4):
         await peers.propose(seq % 2, seq, "popular")
@@ -444,7 +449,7 @@ async def test_forgotten_proposal_ends(cluster: Cluster) -> None:
         await cluster.sleep(A_WHILE)
         lose_requests(1.0)
     busy = await peers.calls_within(2 * A_WHILE)
-    allowed = 2 * idle + 10
+    allowed = 2 * idle + 4  # a proposer that wakes from its pause may make one last try
     with catches(wrong="a proposer that never stops, because it only checks whether its instance is decided."):
         if busy > allowed:
             with about(servers=peers.names):
@@ -454,7 +459,7 @@ async def test_forgotten_proposal_ends(cluster: Cluster) -> None:
                 )
 
 
-# --- peers that die, are paused, or lose their memory ----------------------------------------------------------------
+# --- peers that die or are paused -------------------------------------------------------------------------------------
 
 
 async def pass_round(cluster: Cluster, src: str, targets: Sequence[str]) -> None:
@@ -537,42 +542,13 @@ async def test_proposer_sleeps(cluster: Cluster) -> None:
         await peers.until_decided(seq)
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="B6", symptom="wrong")
-async def test_peer_that_lost_its_memory(cluster: Cluster) -> None:
-    """A peer that lost its memory does not vote.
-
-    px-0 and px-2 decide while px-1 is cut off. Then px-2 restarts without memory, and px-0 is cut off. First px-1
-    proposes, then px-2. Five more peers, py-0 to py-4, do the same with two restarts.
-    """
-
-    async def play(peers: Peers, unaware: str, restarting: str) -> None:
-        peers.part(f"0{restarting}", unaware)
-        await peers.propose(0, 0, "old")
-        await peers.until_decided(0, count=1 + len(restarting))
-        for number in restarting:
-            await peers.restart(int(number))
-        peers.part(unaware + restarting, "0")
-        for number in unaware[0], restarting[0]:
-            await peers.propose(int(number), 0, f"new by {peers.names[int(number)]}")
-            await cluster.sleep(A_WHILE)
-            await peers.knowing(0)
-        cluster.partition(peers.names)
-        await peers.until_decided(0, among=peers.names[:2])
-
-    three, five = await Peers.start(cluster, 3), await Peers.start(cluster, 5, prefix="py")
-    with catches(
-        wrong="a peer that votes after a restart; a proposer that needs fewer votes when peers have restarted."
-    ):
-        await cluster.gather(play(three, "1", "2"), play(five, "12", "34"))
-
-
-@graded(part="A+", points=2, within=90.0, rules="A8")
+@graded(part="A+", points=1, within=90.0, rules="A8")
 async def test_dead_minority(cluster: Cluster) -> None:
     """Four or five peers can decide while three are alive, but not with two.
 
     There are two separate groups: the four peers px-0 to px-3, and the five peers py-0 to py-4. Looks for: a proposer
     that waits for more votes than a majority; a proposer that treats half of the peers as a majority; a proposer that
-    needs fewer votes when some peers are dead.
+    needs fewer votes when some peers are dead; announcements that wait until a dead peer has got an earlier one.
 
     In the simulation, three more peers then hear nothing from each other for ten seconds, and must decide nothing. That
     part does not count for points.
@@ -584,12 +560,13 @@ async def test_dead_minority(cluster: Cluster) -> None:
         await peers.until_decided(0)
         for name in (names[0], *names[4:]):
             await cluster.kill(name)
-        await peers.propose(1, 1, "three")
-        await peers.until_decided(1)
+        for seq in (1, 2):
+            await peers.propose(1, seq, "three")
+            await peers.until_decided(seq)
         await cluster.kill(names[1])
-        await peers.propose(2, 2, "two")
-        await peers.expect_undecided(2, f"only two peers are alive, and two of {count} are no majority")
-        for seq in (0, 1):
+        await peers.propose(2, 3, "two")
+        await peers.expect_undecided(3, f"only two peers are alive, and two of {count} are no majority")
+        for seq in range(3):
             await peers.expect_knowing(seq, peers.running, "it was decided before")
 
     groups = [await Peers.start(cluster, 4), await Peers.start(cluster, 5, prefix="py")]
@@ -604,69 +581,12 @@ async def test_dead_minority(cluster: Cluster) -> None:
             await peers.expect_undecided(1, "no other peer has replied to pz-0", 10 * A_WHILE)
 
 
-@graded(part="A+", points=0.5, within=120.0, rules="A8 A13")
-async def test_hanging_minority(cluster: Cluster) -> None:
-    """Two peers that hang do not slow down the other three.
-
-    px-3 and px-4 are paused (SIGSTOP), so calls to them do not fail, but get no reply. Later, messages to px-1 and px-2
-    take half a second, and then those to px-3 and px-4.
-
-    In the simulation, the two then hang again, while px-2 refuses the first ballot of px-0. That part does not count
-    for points.
-    """
-    peers = await Peers.start(cluster, 5)
-    numbers = iter(range(100))
-
-    async def check(what: str, proposers: int, among: Sequence[str], most: float) -> None:
-        """Check how long half of nine agreements take. `proposers` peers propose in turns."""
-        most *= cluster.patience
-        too_long: list[float] = []
-        for seq in islice(numbers, 9):
-            began = cluster.now()
-            await peers.propose(seq % proposers, seq, f"{seq}")
-            await peers.until_decided(seq, among, timed=True)
-            if (seconds := cluster.now() - began) > 1.1 * most:
-                too_long.append(seconds)
-            if len(too_long) == 5:
-                with about(instance=seq, servers=among):
-                    raise AssertionError(
-                        f"half of the agreements took {min(too_long):.2f} s or more while {what}, "
-                        f"expected {most:g} s at most: the other three of five are a majority"
-                    )
-
-    for name in peers.names[3:]:
-        cluster.pause(name)
-    with catches(
-        hang="a proposer that calls one peer after the other, or waits until all peers have replied; a proposer that "
-        "always waits for the same two peers."
-    ):
-        await check("px-3 and px-4 hung", 3, peers.names[:3], A_WHILE)
-        for name in peers.names[3:]:
-            cluster.resume(name)
-        for slow in (["px-1", "px-2"], ["px-3", "px-4"]):
-            for name in slow:
-                cluster.tap(name, Faults(delay=0.45))
-            await check(f"messages to {' and '.join(slow)} took 0.45 s", 1, ["px-0"], 0.3)
-            for name in slow:
-                cluster.untap(name)
-    if cluster.world == "sim":
-        part(cluster, "013", "24")
-        for seq in range(27, 36):  # the next check uses these instances
-            await peers.propose(4, seq, f"{seq}")
-        await cluster.sleep(A_WHILE)
-        for name in peers.names[3:]:
-            cluster.pause(name)
-        cluster.heal()
-        with catches(wrong="a proposer that has been refused, but waits for the other replies before it tries again."):
-            await check("px-3 and px-4 hung, and px-2 had promised a ballot of px-4", 1, ["px-0"], 1.5 * A_WHILE)
-
-
 @graded(part="A+", points=0.5, within=60.0, rules="A4", symptom="hang")
 async def test_own_vote(cluster: Cluster) -> None:
     """A peer needs no network to vote for itself.
 
     px-2 of three is dead, and nobody can call px-0, not even px-0 itself. With px-1 and its own vote, px-0 still has a
-    majority.
+    majority. Then py-0 proposes twice. It is the only peer of its group, so its own vote is a majority.
     """
     peers = await Peers.start(cluster, 3)
     await cluster.kill("px-2")
@@ -674,6 +594,12 @@ async def test_own_vote(cluster: Cluster) -> None:
     await peers.propose(0, 0, "own")
     with catches(hang="a peer that sends messages to itself over the network."), about(rules="A4 A8"):
         await peers.until_decided(0)
+
+    alone = await Peers.start(cluster, 1, prefix="py")
+    with catches(hang="a proposer that counts its votes only when another peer replies."), about(rules="A8 A4"):
+        for seq in range(2):
+            await alone.propose(0, seq, "alone")
+            await alone.until_decided(seq)
 
 
 @graded(part="A+", points=0.5, within=60.0, rules="A10", symptom="wrong")
@@ -797,8 +723,8 @@ async def test_any_majority(cluster: Cluster) -> None:
     """Any majority can decide, and the other peers can learn its decisions.
 
     Eight times, one of three peers is cut off, and one of the other two proposes. So a peer may have to vote although
-    it has missed earlier agreements. In the simulation, all links are then repaired, and each peer must learn what it
-    has missed, unless the course lets a proposer announce only once. That part does not count for points.
+    it has missed earlier agreements. Two seconds later, all links are repaired. Each peer must then learn what it has
+    missed, unless the course lets a proposer announce only once.
     """
     peers = await Peers.start(cluster, 3)
     pairs = [(0, 1), (0, 2), (1, 2), (1, 0), (2, 0), (2, 1)]  # in each pair, the first peer proposes
@@ -811,10 +737,10 @@ async def test_any_majority(cluster: Cluster) -> None:
             part(cluster, f"{proposer}{other}", f"{away}")
             await peers.propose(proposer, seq, f"{seq}")
             await peers.until_decided(seq, among=[f"px-{proposer}"])
-    # `test_decision_is_told_again` gives the points for this, but needs competing proposers.
-    if cluster.world == "sim" and cluster.has_rule("A9"):
+    if cluster.has_rule("A9"):
+        await cluster.sleep(2 * A_WHILE)
         part(cluster, "012")
-        with catches(hang="a decision that is announced only once, even if the message is lost."), about(rules="A9"):
+        with catches(hang="a decision that is announced only once, or only for a while."), about(rules="A9"):
             for seq in range(8):
                 await peers.until_decided(seq, hint=TELL_AGAIN)
 
@@ -854,7 +780,7 @@ async def test_much_was_missed(cluster: Cluster) -> None:
             await peers.until_decided(seq, among=["px-3"])
 
 
-@graded(part="A+", points=0.5, within=120.0, rules="A5 A10", symptom="hang")
+@graded(part="A+", points=0.25, within=120.0, rules="A5 A10", symptom="hang")
 async def test_beside_a_busy_proposer(cluster: Cluster) -> None:
     """A proposal is decided although another peer proposes all the time.
 

@@ -1,14 +1,17 @@
-"""Which instances a Paxos peer counts in Max(), and which ones it frees."""
+"""Which instances a Paxos peer counts in Max(), which ones it frees, and how it answers for those."""
 
 import math
+from typing import Final
 
-from paxos_ballots import announced_ballot, isolated_peers
+from paxos_ballots import announced_ballot, arrive_late, ballot, isolated_peers, reaching
 from paxos_helpers import A_WHILE, MEGABYTE, READ_WITHIN, SENT_WITHIN, Peers, leak_limits, part, slack
 
 from common.protocol import Pending
 from labs.testing import Cluster, Faults, catches, graded, live_memory, random_text, until_freed
 
 SUITE = "paxos"
+SEQ: Final = 7
+"""The instance that two peers forget while the third proposes in it."""
 
 
 async def check_what_raises_max(peers: Peers) -> None:
@@ -108,3 +111,53 @@ async def test_forgetting_with_gaps(cluster: Cluster) -> None:
     since = f"px-2 proposed {count} more values of {size:,} bytes"
     with catches(wrong="a peer that frees only decided instances."):
         await until_freed(cluster, before, allowed, since, "instances below Min() must be freed, also undecided ones")
+
+
+@graded(part="A+", points=1, within=90.0, rules="A12 A2", symptom="wrong")
+async def test_no_vote_in_a_forgotten_instance(cluster: Cluster) -> None:
+    """A forgotten instance gets no second value.
+
+    px-2 calls Done(7) in advance, and the others hear of it. It then proposes in instance 7, but its Accepts are late.
+    Meanwhile px-0 and px-1 decide another value, call Done(7), and forget the instance. Then the Accepts arrive. In a
+    second group, py-2 begins to propose only when the others have forgotten the instance. Catches: an acceptor that
+    votes in a forgotten instance as if it were new.
+    """
+
+    async def accepts_are_late(peers: Peers) -> None:
+        await cut_off_when_done(peers)
+        accepts = await ballot(peers, 2, SEQ, "late", promises="01", late="01")
+        await decide_and_forget(peers)
+        await arrive_late(cluster, accepts)
+        await cluster.sleep(READ_WITHIN)
+        await peers.knowing(SEQ)
+
+    async def ballot_is_late(peers: Peers) -> None:
+        await cut_off_when_done(peers)
+        await decide_and_forget(peers)
+        with reaching(peers, 2, promises="01", votes="01"):  # a reply to an announcement could make it forget, too
+            await peers.propose(2, SEQ, "late")
+            await cluster.sleep(SENT_WITHIN)
+        await peers.knowing(SEQ)
+
+    first, second = await Peers.start(cluster, 3), await Peers.start(cluster, 3, prefix="py")
+    await cluster.gather(accepts_are_late(first), ballot_is_late(second))
+
+
+async def cut_off_when_done(peers: Peers) -> None:
+    """Let the others hear that peer 2 is done with `SEQ`, and cut it off. Peer 0 proposes last, so it may lead."""
+    await peers.finish(2, SEQ)
+    await peers.spread_done(SEQ + 1)
+    await peers.propose(0, SEQ + 4, "z")
+    await peers.until_decided(SEQ + 4)
+    peers.part("01", "2")
+
+
+async def decide_and_forget(peers: Peers) -> None:
+    """Let the peers 0 and 1 decide `SEQ`, call Done() for it, and hear that from each other."""
+    await peers.propose(0, SEQ, "decided")
+    await peers.until_decided(SEQ, among=peers.names[:1])
+    for number in (0, 1):
+        await peers.finish(number, SEQ)
+    for number in (0, 1):
+        await peers.propose(number, SEQ + 5 + number, "z")
+        await peers.until_decided(SEQ + 5 + number, among=peers.names[:2])

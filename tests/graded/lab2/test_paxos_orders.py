@@ -156,11 +156,12 @@ async def test_accepting_is_promising(cluster: Cluster) -> None:
 
 @graded(part="A+", points=1, within=60.0, rules="A8", symptom="wrong")
 async def test_late_promise(cluster: Cluster) -> None:
-    """A late promise for an earlier ballot does not count for a later one.
+    """A late promise counts neither for a later ballot nor as a vote.
 
     px-3 refuses the first ballot of px-0, so px-0 sends a Prepare with a higher ballot. Then the first Prepare arrives
     at px-1, which promises the lower ballot. Later px-4 decides with the votes of px-1 and px-2, which have not
-    received the higher ballot.
+    received the higher ballot. In a second group, two promises reach py-0 while it waits for votes, and all its Accepts
+    are lost.
     """
     peers = await Peers.start(cluster, 5)
     for src, dst in ((0, 1), (4, 1), (4, 2)):
@@ -192,6 +193,25 @@ async def test_late_promise(cluster: Cluster) -> None:
             cluster.release("px-4", name)
         part(cluster, "01234")
         await peers.until_decided(0)
+    with catches(wrong="a proposer that counts replies to its Prepare as votes for its Accept."):
+        await promises_during_phase_2(await isolated_peers(cluster, "py"))
+
+
+async def promises_during_phase_2(peers: Peers) -> None:
+    """Let the Prepare of peer 0 reach two peers at once, and two only in phase 2. Then these four decide without it."""
+    cluster, (proposer, *others) = peers.cluster, peers.names
+    for name in others:
+        cluster.hold(proposer, name)
+        cluster.join(proposer, name)
+    await peers.propose(0, 0, "old")
+    await hand_over(cluster, proposer, *others[:2])
+    await sent(cluster, proposer, others[0])  # Accept
+    await hand_over(cluster, proposer, *others[2:])
+    await peers.knowing(0)
+    await cluster.kill(proposer)
+    peers.part("1234")
+    await peers.propose(4, 0, "new")
+    await peers.until_decided(0, count=1)
 
 
 @graded(part="A+", points=1, within=60.0, rules="A8", symptom="wrong")
@@ -231,54 +251,3 @@ async def test_late_vote(cluster: Cluster) -> None:
         peers.part("124")
         await peers.propose(4, 0, "last")
         await peers.until_decided(0)
-
-
-@graded(part="A+", points=1, within=60.0, rules="A1 B6", symptom="wrong")
-async def test_number_of_a_former_life(cluster: Cluster) -> None:
-    """A peer that restarted never uses a ballot again.
-
-    px-1 accepts a value that px-0 proposes. Then px-0 restarts and proposes another value, which px-2, px-3 and px-4
-    accept.
-    """
-    peers = await isolated_peers(cluster)
-    await ballot(peers, 0, 0, "old", promises="12", votes="1")
-    await peers.restart(0)
-    await ballot(peers, 0, 0, "new", promises="234", votes="234")
-    await cluster.kill("px-0")
-    part(cluster, "123", "4")
-    with catches(wrong="a restarted peer that uses a ballot again, for another value."):
-        await peers.propose(1, 0, "last")
-        await peers.until_decided(0, among=["px-1"])
-
-
-@graded(part="A+", points=0.5, within=60.0, rules="B6", symptom="wrong")
-async def test_promise_of_a_former_life(cluster: Cluster) -> None:
-    """A peer that restarted accepts nothing, because it has forgotten its promises.
-
-    px-0 lacks one vote, and its Accept to px-2 is late. Meanwhile px-2, px-3 and px-4 decide another value. Then px-2
-    restarts, and the Accept arrives. In a second group, py-2 votes for a decision, restarts, and gets the Prepare of a
-    peer that has missed it. Catches: a restarted peer that still answers a Prepare or an Accept with a vote.
-    """
-    first, second = await isolated_peers(cluster), await isolated_peers(cluster, "py")
-    await cluster.gather(accept_after_restart(first), prepare_after_restart(second))
-
-
-async def prepare_after_restart(peers: Peers) -> None:
-    """Let peer 4 ask a majority for promises, in which only the restarted peer 2 has voted for the decided value."""
-    await ballot(peers, 0, 0, "old", promises="12", votes="12")
-    await peers.restart(2)
-    await ballot(peers, 4, 0, "new", promises="23", votes="13")
-
-
-async def accept_after_restart(peers: Peers) -> None:
-    """Let peer 2 restart, and then get an Accept that it had promised to refuse."""
-    accepts = await ballot(peers, 0, 0, "old", promises="12", votes="1", late="2")
-    await ballot(peers, 4, 0, "new", promises="23", votes="23")
-    await peers.restart(2)
-    peers.part("012", "3", "4")
-    for accept in accepts:
-        accept.release()
-    await peers.cluster.sleep(BALLOT_WITHIN)
-    await peers.knowing(0)
-    peers.part("01234")
-    await peers.until_decided(0, among=[peers.names[0], peers.names[4]])

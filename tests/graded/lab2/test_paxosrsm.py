@@ -135,22 +135,37 @@ async def test_evil(cluster: Cluster) -> None:
 async def test_minority_waits(cluster: Cluster) -> None:
     """Operations submitted to a minority wait for a majority, and are applied once.
 
-    Two of five replicas are cut off and get an operation each.
+    For more than two seconds, five replicas have no majority, and rsm-0 gets an operation. It is the first that can
+    call the others again. Then two replicas are cut off and get an operation each, while the other three go on.
     """
     replicas = await Replicas.start(cluster, 5)
     await replicas.answer(0, "first")
+    hint = "rsm-0 and rsm-1 reach only each other, and two of five are no majority"
+    replicas.part("01", "2", "3", "4")
+    task = cluster.spawn(replicas.submit(0, "while nothing is decided"))
+    with catches(wrong="an operation that is answered without a majority."):
+        await replicas.unanswered(task, hint, within=2.25 * A_WHILE)
+    for name in replicas.names:
+        cluster.join("rsm-0", name)  # so it wins each instance that it has tried
+    await cluster.finishes(task, A_WHILE)
+    await cluster.sleep(A_WHILE / 2)
+    replicas.part("01234")
+    await replicas.finish(task, "an operation that waited in a minority, after the partition had ended")
+    with catches(wrong="a replica that proposes an operation for the next instance while the first is still open."):
+        await replicas.expect_count(2)
+
     replicas.part("01", "234")
     waiting = [cluster.spawn(replicas.submit(number, f"waiting at rsm-{number}")) for number in (0, 1)]
     with catches(wrong="an operation that is answered without a majority."):
         for task in waiting:
-            await replicas.unanswered(task, "rsm-0 and rsm-1 reach only each other, and two of five are no majority")
+            await replicas.unanswered(task, hint, within=A_WHILE / 10)
     for number in (2, 3, 4):
         await replicas.answer(number, f"meanwhile at rsm-{number}")
     replicas.part("01234")
     with catches(hang="an operation that is dropped while its replica is in a minority."):
         for task in waiting:
             await replicas.finish(task, "an operation that waited in a minority, after the partition had ended")
-    await replicas.expect_count(6)
+    await replicas.expect_count(7)
 
 
 @graded(part="B+", points=1.5, within=60.0, rules="B9 A8", symptom="wrong")
@@ -259,21 +274,26 @@ async def test_holes_are_filled(cluster: Cluster) -> None:
     await replicas.expect_count(total)
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B4", symptom="hang")
+@graded(part="B+", points=0.5, within=120.0, rules="B4", symptom="hang", long=True)
 async def test_lagging_replica_catches_up(cluster: Cluster) -> None:
     """A replica that was cut off catches up by itself.
 
-    rsm-2 is cut off and misses three hundred operations. When it is connected again, no replica gets new operations.
+    rsm-2 is cut off. It misses twenty idle seconds, in which rsm-1 can only reply, and then three hundred operations at
+    rsm-0, one after the other. Then rsm-0 dies, and rsm-2 is connected again. No replica gets new operations.
     """
     replicas = await Replicas.start(cluster, 3)
     replicas.part("01", "2")
-    for _ in range(15):
-        await replicas.answer_all(0, 1, count=10)
+    cluster.cut("rsm-1", "rsm-0")  # if idle replicas propose no-ops, none of them is announced after rsm-0 has died
+    await cluster.sleep(20.0)
+    cluster.join("rsm-1", "rsm-0")
+    for number in range(300):
+        await replicas.answer(0, f"operation {number}")
     await replicas.until_same(["rsm-0", "rsm-1"])
-    replicas.part("012")
+    await cluster.kill("rsm-0")
+    replicas.part("12")
     with catches(
         hang="a replica that catches up only when it gets an operation; a replica that pauses before each missed "
-        "instance."
+        "instance, or before each no-op."
     ):
         await replicas.until_same()
 
@@ -372,11 +392,9 @@ async def try_to_submit(replicas: Replicas, number: int, operation: str) -> None
 async def test_replica_sleeps(cluster: Cluster) -> None:
     """A paused replica does not hold up the others.
 
-    rsm-0 is paused (SIGSTOP) for more than a second while it works on ten operations. Looks for: replicas that wait for
-    rsm-0; a replica that ignores the decisions that were made during its pause.
-
-    In the simulation, each replica in turn is then paused while the others get operations. That part does not count for
-    points.
+    rsm-0 is paused (SIGSTOP) for more than a second while it works on ten operations. Then each replica in turn is
+    paused while the others get operations. Looks for: replicas that wait for a paused one; a replica that ignores the
+    decisions that were made during its pause.
     """
     replicas = await Replicas.start(cluster, 3)
     await replicas.answer_all(0, count=5)
@@ -390,15 +408,13 @@ async def test_replica_sleeps(cluster: Cluster) -> None:
     for task in asleep:
         await replicas.finish(task, "an operation submitted to rsm-0, after it had resumed")
     await replicas.expect_count(39)
-    # `test_any_server_may_hang` gives the points for this, but needs the key/value service.
-    if cluster.world == "sim":
-        for hanging, name in enumerate(replicas.names):
-            await cluster.sleep(A_WHILE / 5)  # with no agreement under way, only a Submit can show that a replica hangs
-            cluster.pause(name)
-            with catches(hang="a replica that passes operations to a leader, and does not notice that it hangs."):
-                for number in ((hanging + 1) % 3, (hanging + 2) % 3):  # the first may become the next leader
-                    await replicas.answer(number, f"at rsm-{number} while {name} hangs")
-            cluster.resume(name)
+    for hanging, name in enumerate(replicas.names):
+        await cluster.sleep(A_WHILE / 5)  # with no agreement under way, only a Submit can show that a replica hangs
+        cluster.pause(name)
+        with catches(hang="a replica that passes operations to a leader, and does not notice that it hangs."):
+            for number in ((hanging + 1) % 3, (hanging + 2) % 3):  # the first may become the next leader
+                await replicas.answer(number, f"at rsm-{number} while {name} hangs")
+        cluster.resume(name)
 
 
 @graded(part="B+", points=1, within=90.0, rules="B6", symptom="wrong")
