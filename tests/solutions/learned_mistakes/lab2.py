@@ -24,20 +24,12 @@ def timeout_counts(request, reply):
     )
 
 
-def one_queue_for_all_ballots(request):
-    """Return the edits with which the leader of batches empties and reuses its queue for replies to this request."""
-    return (
-        before(PAXOS, "self.peers = list(peers)", "self._queues = {}"),
-        before(
-            PAXOS,
-            "replies.put_nowait(self._vote(request))",
-            f"if isinstance(request, {request}):\n    replies = self._queues.setdefault(request.seq, replies)\n"
-            "while not replies.empty():\n    replies.get_nowait()",
-        ),
-        Edit(PAXOS, "replies.put_nowait(None)", "if not self._is_open(seq):\n    replies.put_nowait(None)"),
-        before(PAXOS, "del self._proposals[seq]", "self._queues.pop(seq, None)"),
-    )
-
+STOPS_AT_OWN_DONE = Edit(
+    PAXOS,
+    "await self._call(peer, Decided(seq, value, self._done), needed=lambda: seq >= self.min())",
+    "tries, me = iter([True]), self.peers.index(self.host.name)\n"
+    "await self._call(peer, Decided(seq, value, self._done), lambda: next(tries, seq > self._done[me]))",
+)
 
 TEXTBOOK = [
     mistake(
@@ -66,21 +58,6 @@ TEXTBOOK = [
             Edit(PAXOS, "return Fate.DECIDED, instance.decision", "return Fate.DECIDED, instance.acceptor.value"),
         ),
         ("test_late_accepts",),
-    ),
-    mistake(
-        "a second Start runs a second proposer with the same ballot",
-        "Rule A1: one ballot gets two values, and both can be decided.",
-        (
-            Edit(PAXOS, "instance.proposing = True", ""),
-            before(PAXOS, "longest_pause = PAUSE", "ballot, count = NO_BALLOT, len(self.peers)"),
-            Edit(
-                PAXOS,
-                "if await self._try_ballot(seq, self._next_ballot(), value):",
-                "ballot = (max(ballot, self._highest_ballot) // count + 1) * count + self.peers.index(self.host.name)\n"
-                "if await self._try_ballot(seq, ballot, value):",
-            ),
-        ),
-        ("test_proposers_die",),
     ),
     mistake(
         "a reply counts only for the Done value of its sender",
@@ -114,16 +91,57 @@ TEXTBOOK = [
         ("test_forgetting_with_gaps",),
     ),
     mistake(
-        "a late announcement is stored",
-        "Rule A12: the value of a forgotten instance is in memory again.",
+        "an acceptor votes in a forgotten instance, and only announcements are answered with Done values",
+        "Rule A12: a proposer that has not forgotten the instance gets a second value decided.",
         (
             before(
                 PAXOS,
-                "if instance is not None and instance.decision is None:",
-                "instance = self._instances.setdefault(seq, Instance())",
+                "return None if instance is None or self._restarted else instance.acceptor",
+                "instance = instance or Instance()",
+            ),
+            Edit(
+                PAXOS,
+                "self._merge_done(reply.done)",
+                "if isinstance(reply, Learned):\n    self._merge_done(reply.done)",
             ),
         ),
-        ("test_late_messages_are_forgotten",),
+        ("test_no_vote_in_a_forgotten_instance",),
+    ),
+    mistake(
+        "a proposer stops announcing at its own Done value",
+        "Rule A9: a peer that was cut off never learns the decision.",
+        (STOPS_AT_OWN_DONE,),
+        ("test_not_forgotten_too_early",),
+    ),
+    mistake(
+        "a peer votes again after its second restart",
+        "Rule B6: a second value is decided.",
+        (Edit(PAXOS, "self._restarted = host.lives > 0", "self._restarted = host.lives % 2 == 1"),),
+        ("test_peer_that_lost_its_memory", "test_promise_of_a_former_life", "test_number_of_a_former_life"),
+    ),
+    mistake(
+        "a proposer looks for a majority only after a reply of another peer",
+        "Rule A8: the only peer of a group never decides.",
+        (
+            Edit(
+                PAXOS,
+                "if len(votes) > len(self.peers) // 2:",
+                "if len(votes) > max(1, len(self.peers) // 2):",
+            ),
+        ),
+        ("test_own_vote",),
+    ),
+    mistake(
+        "all no-ops are equal",
+        "Rule B4: a replica takes the no-op of another for its own, and so pauses at each one that it has missed.",
+        (
+            Edit(
+                RSM,
+                "entry = Entry(self.host.name, self.host.lives, self._submitted, op)",
+                'entry = Entry(self.host.name, self.host.lives, self._submitted, op) if op else Entry("", 0, 0, None)',
+            ),
+        ),
+        ("test_lagging_replica_catches_up",),
     ),
 ]
 
@@ -139,43 +157,6 @@ LEADER_OF_BATCHES = [
         "Rule A11: Max is lower than an instance that the peer reports as decided.",
         (Edit(PAXOS, "self._max = max(self._max, seq)\nself._decided[seq] = value", "self._decided[seq] = value"),),
         ("test_max",),
-    ),
-    mistake(
-        "a late promise counts for the next ballot",
-        "Rule A8: a ballot goes on without a majority of promises, and decides a second value.",
-        one_queue_for_all_ballots("Prepare"),
-        ("test_late_promise",),
-    ),
-    mistake(
-        "a late vote counts for the next ballot",
-        "Rule A8: the proposer reports a value that only a minority has accepted.",
-        one_queue_for_all_ballots("Accept"),
-        ("test_late_vote",),
-    ),
-    mistake(
-        "a proposer gives up after a refusal",
-        "Rule A5: if its rival has died, the instance is never decided.",
-        (Edit(PAXOS, "await self.host.sleep(self.host.random.uniform(0, longest))", "break"),),
-        ("test_proposers_die",),
-    ),
-    mistake(
-        "calls between peers have no timeout",
-        "Rule A13: a proposer waits forever for replies that were lost silently.",
-        (Edit(PAXOS, "CALL_TIMEOUT: Final = 1.0", 'CALL_TIMEOUT: Final = float("inf")'),),
-        ("test_peer_that_hears_no_answer",),
-    ),
-    mistake(
-        "a late Prepare lowers its sender's Done value",
-        "Rule A12: Min falls.",
-        (
-            before(
-                PAXOS,
-                "seq, ballot = request.chosen",
-                "sender = request.ballot % len(self.peers)\nself.dones[sender] = request.dones[sender]\n"
-                "self._min = min(self.dones) + 1",
-            ),
-        ),
-        ("test_done_never_goes_back",),
     ),
     mistake(
         "the instance with the number Min is freed",
@@ -194,20 +175,6 @@ LEADER_OF_BATCHES = [
         "Rule B6: its promise lacks the value that it had accepted, so a second value is decided.",
         (Edit(PAXOS, "if self.host.lives:", "if self.host.lives and isinstance(request, Accept):"),),
         ("test_promise_of_a_former_life",),
-    ),
-    mistake(
-        "a restarted replica skips forgotten instances",
-        "Rule B6: its list lacks the first operations.",
-        (
-            Edit(
-                RSM,
-                "if self.host.lives:\n    return\nbefore = self.next",
-                "before = self.next = max(self.next, self.paxos.min())",
-            ),
-            Edit(RSM, "self.paxos.done(EVERYTHING)  # the others need not keep anything for this replica", ""),
-            Edit(RSM, "if batch.origin == self.me:", "if batch.origin == self.me and self._futures:"),
-        ),
-        ("test_lost_memory",),
     ),
     mistake(
         "an older Put is executed again",
@@ -235,16 +202,10 @@ LEADER_OF_BATCHES = [
         ("test_rest",),
     ),
     mistake(
-        "the leader proposes after Max",
-        "Rule B2: nobody finishes an instance in which all living replicas have refused the Accept.",
-        (
-            Edit(
-                RSM,
-                "self.paxos.start(seq, encode(Entry(self.me, list(self._to_propose.values()))))",
-                "self.paxos.start(self.paxos.max() + 1, encode(Entry(self.me, list(self._to_propose.values()))))",
-            ),
-        ),
-        ("test_holes_are_filled",),
+        "an idle replica needs another replica to ask",
+        "Rule B10: the only server of a service crashes.",
+        (Edit(RSM, "if self.paxos.others:", "if True:"),),
+        ("kvpaxos::test_lone_server",),
     ),
 ]
 
