@@ -17,7 +17,7 @@ from tests.stages.solutions import write_solution
 FOUND = {
     "pbservice": "the duplicate table stays behind",
     "paxos": "an acceptor accepts without looking at what it promised",
-    "paxosrsm": "holes are not filled",
+    "paxosrsm": "a replica never asks for what it missed, and is told of it once",
     "kvpaxos": "a retry is a new request",
     "shardmaster": "a clerk gives a retried request a new number",
     "shardkv": "the duplicate table stays behind when a shard moves",

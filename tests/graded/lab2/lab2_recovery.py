@@ -24,26 +24,37 @@ def majority_of_voters(cluster: Cluster, group: Sequence[str]) -> list[str]:
 
 
 async def check_peers(peers: Peers) -> None:
-    """Check that each open instance gets decided. If no peer has died, all must then forget the instances."""
+    """Check that the voters learn each instance that they are not done with. If no peer has died, all must forget."""
     cluster = peers.cluster
     voters = majority_of_voters(cluster, peers.names)
-    instances = [seq for seq in peers.proposed if seq > max(peers.done.values())]
+    instances = list(peers.proposed)
     for seq in instances:
-        proposers = [name for name in voters if name in peers.proposers[seq]]
-        if proposers and cluster.has_rule("A5"):
-            await peers.until_decided(seq, proposers, hint="a proposer must try until its instance is decided")
-        if voters == peers.names and cluster.has_rule("A9"):
-            await peers.until_decided(seq, hint="each peer must learn the decision without proposing")
+        await _check_without_a_new_start(peers, seq, voters)
     for seq in instances:
-        await peers.propose_everywhere(seq)
+        if peers.needing(seq, peers.names):
+            await peers.propose_everywhere(seq)
     if not voters:
         await cluster.sleep(A_WHILE / 2)
-    for seq in peers.proposed:
-        if voters and seq in instances:
-            await peers.until_decided(seq, voters)
+    for seq in instances:
+        if needing := peers.needing(seq, voters):
+            await peers.until_decided(seq, needing)
         await peers.knowing(seq)
     if voters == peers.names and cluster.has_rule("A6") and cluster.has_rule("A12"):
         await _check_forgetting(peers)
+    elif voters and cluster.has_rule("A9"):
+        seq = max(0, *instances, *peers.done.values()) + 1
+        await peers.propose(peers.names.index(voters[0]), seq, "last")
+        await peers.until_decided(seq, voters, hint="its proposer is alive, so each peer must learn the decision")
+
+
+async def _check_without_a_new_start(peers: Peers, seq: int, voters: Sequence[str]) -> None:
+    """Check that proposers finish their work. A decision may stay unannounced if some peer has died."""
+    cluster, needing = peers.cluster, peers.needing(seq, voters)
+    proposers = [name for name in needing if name in peers.proposers[seq]]
+    if proposers and cluster.has_rule("A5"):
+        await peers.until_decided(seq, proposers, hint="a proposer must try until its instance is decided")
+    if needing and voters == peers.names and cluster.has_rule("A9") and (proposers or await peers.knowing(seq)):
+        await peers.until_decided(seq, needing, hint="each peer must learn the decision without proposing")
 
 
 async def _check_forgetting(peers: Peers) -> None:
@@ -64,7 +75,8 @@ async def check_replicas(replicas: Replicas, pending: Collection[tuple[str, asyn
                 raise NotInTime(f"{name} did not answer Submit, although it never died and all failures had ended")
     if voters:
         if cluster.has_rule("B4"):
-            await replicas.until_same(voters)
+            # If only a dead replica knew the last decision, the others need not find it before their next operation.
+            await replicas.until_same(voters, is_complete=voters == replicas.names)
         await replicas.flush(voters)
     else:
         await cluster.sleep(A_WHILE / 2)
@@ -74,14 +86,17 @@ async def check_replicas(replicas: Replicas, pending: Collection[tuple[str, asyn
 
 
 async def check_servers(service: Service, pending: Collection[asyncio.Task[Any]], keys: Sequence[str]) -> None:
-    """Check that the `pending` operations are answered. Read at each server, for the check of the history."""
+    """Check that the `pending` operations are answered. Read at each server, and write at each voter.
+
+    The check of the history judges the answers.
+    """
     cluster = service.cluster
     voters = majority_of_voters(cluster, service.servers)
     if voters:
         within = None if cluster.unhurried else 3 * ANSWER_WITHIN
         await service.finish_after_faults(pending, within)
 
-    async def read_at(name: str) -> None:
+    async def use(name: str) -> None:
         ck = await service.clerk(f"ck-at-{name}", service.servers.index(name))
         for key in keys:
             get = cluster.spawn(ck.get(key))
@@ -90,7 +105,10 @@ async def check_servers(service: Service, pending: Collection[asyncio.Task[Any]]
             elif not await cluster.finishes(get, A_WHILE / 2):
                 cluster.cancel(get)
                 return
+        if name in voters:
+            await service.append(ck, keys[0], f"(at {name})")
+            await service.get(ck, keys[0])
 
     for name in filter(cluster.running, service.servers):
-        await read_at(name)
+        await use(name)
     cluster.cancel(*pending)

@@ -91,6 +91,10 @@ class Peers:
         """The names of all peers that are running."""
         return [name for name in self.names if self.cluster.running(name)]
 
+    def needing(self, seq: int, among: Sequence[str]) -> list[str]:
+        """Return those of these peers at which the test has not called Done() for this instance."""
+        return [name for name in among if seq > self.done[name]]
+
     def part(self, *groups: str) -> None:
         """Split the peers into groups that cannot reach each other. "02" stands for the peers 0 and 2."""
         part(self.cluster, *groups, prefix=self.names[0].removesuffix("-0"))

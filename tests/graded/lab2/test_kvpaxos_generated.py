@@ -15,7 +15,7 @@ SUITE = "kvpaxos"
 class ServersPlayer(ReplicaPlayer, StorePlayer):
     """The servers and four clerks. Each operation goes to one server, until a step lets its clerk retry elsewhere."""
 
-    final_check = "read at each server"
+    final_check = "read and write at each server"
     service: Service
 
     def draw_request(self, swarm: Swarm, role: str) -> Iterator[ProgramStep]:

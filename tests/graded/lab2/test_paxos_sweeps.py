@@ -285,9 +285,9 @@ class Agreement(Stage):
     # --- afterwards --------------------------------------------------------------------------------------------------
 
     async def check(self) -> None:
-        """End all faults. Let each peer that can vote propose wherever it knows no value, and in a new instance."""
+        """End all faults. Let each voter propose wherever it still needs a value, and in a new instance."""
         peers = self.peers
-        instances = range(max(peers.done.values()) + 1, max(peers.proposed) + 2)
+        instances = range(max(peers.proposed) + 2)
         for seq in peers.proposed:
             await peers.knowing(seq)
         await self.heal()
@@ -298,7 +298,7 @@ class Agreement(Stage):
         for name in voters if peers.killed else ():  # so a peer that has lost its memory is the first to reply
             self.cluster.tap(name, Faults(delay=0.005))
         for seq, name in product(instances, voters):
-            if not await self._knows(name, seq):
+            if seq > peers.done[name] and not await self._knows(name, seq):
                 await self._propose(name, seq)
                 await self._hope_for(name, seq)
                 await peers.until_decided(seq, [name])
