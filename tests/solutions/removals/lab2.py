@@ -163,7 +163,7 @@ STAGE_2 = [
     situation(
         2,
         "one of them gets it twice, with different values",
-        "a second Start runs a second proposer, which counts its own ballots",
+        "a second Start runs a proposer with the same ballots",
         textbook(
             paxos("instance.proposing = True", ""),
             before(paxos, "longest_pause = PAUSE", "ballot, count = NO_BALLOT, len(self.peers)"),
@@ -540,7 +540,7 @@ STAGE_5 = [
     situation(
         5,
         "after it has missed instances 0 to 3",
-        "a replica applies decisions as they arrive, and skips those that it has missed",
+        "a replica skips the decisions that it has missed",
         textbook(
             before(
                 rsm,
