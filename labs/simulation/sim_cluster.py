@@ -377,7 +377,6 @@ _UNCOUNTED_TYPES: Final = (
     Network,
     SimCall,
     SimLoop,
-    asyncio.Future,
 )
 """The types of the objects that `deep_size` leaves out."""
 
@@ -396,6 +395,10 @@ def deep_size(roots: list[Any]) -> int:
         if id(thing) in seen or isinstance(thing, _UNCOUNTED_TYPES):
             continue
         seen.add(id(thing))
+        if isinstance(thing, asyncio.Future):  # only its result, because the rest leads into the event loop
+            has_result = thing.done() and not thing.cancelled() and thing._exception is None
+            pending.extend([thing.result()] if has_result else [])
+            continue
         size += sys.getsizeof(thing)
         if isinstance(thing, FunctionType):
             pending.extend(thing.__closure__ or ())

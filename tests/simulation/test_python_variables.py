@@ -4,6 +4,7 @@ import asyncio
 import itertools
 from collections import OrderedDict, UserDict, defaultdict, deque
 from collections.abc import Mapping
+from contextlib import closing
 from dataclasses import dataclass, field
 from enum import Enum, EnumType, IntEnum
 from functools import partial
@@ -254,6 +255,14 @@ def test_reading_does_not_change_the_measured_memory():
     before = deep_size([server])
     read_variables([server.handle])
     assert deep_size([server]) == before > 2000
+
+
+def test_the_size_of_a_server_includes_the_results_of_its_futures():
+    with closing(asyncio.new_event_loop()) as loop:
+        finished, cancelled, waiting = (loop.create_future() for _ in range(3))
+        finished.set_result("x" * 10_000)
+        cancelled.cancel()
+        assert 10_000 < deep_size([finished, cancelled, waiting]) < 10_100
 
 
 @pytest.mark.parametrize("package", ["lab1_pbservice", "lab2_kvpaxos"])
