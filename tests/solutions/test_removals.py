@@ -15,9 +15,8 @@ COURSE = inherited_course()
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", WRONG)
-def test_a_removal_fails_its_test_with_each_seed(name, tmp_path):
-    removal = WRONG[name]
+@pytest.mark.parametrize("removal", WRONG.values(), ids=WRONG)
+def test_a_removal_fails_its_test_with_each_seed(removal, tmp_path):
     with trial(removal.mistake, package_of(removal.design, tmp_path), Options(course=COURSE, world="sim")) as solution:
         runs = solution.run(select_one(COURSE, removal.caught_by), [1, 2, 3], digests=False)
         assert [run.status for run in runs] == ["failed"] * 3
