@@ -53,12 +53,15 @@ async def test_shard_returns_at_once(cluster: Cluster) -> None:
     """A shard that moves back at once has the values that were written in between.
 
     A shard moves to group 101. The messages between the groups are delivered step by step, until group 101 has executed
-    a Put. Further messages are held back, and the shard moves back to group 100.
+    a Put. Further messages are held back, and the shard moves back to group 100. If your masters call the groups, this
+    is repeated with a third Move at once.
     """
     service = await Service.start(cluster, 2, A, B)
     ck, writer = await service.clerk("ck-1"), await service.clerk("ck-2")
     with catches(lost="a group that serves its old copy of the shard; a late confirmation that deletes the new one."):
         await move_back_at_once(service, ck, writer, moves_again=False)
+        if service.masters_push:  # other courses have this in `test_changes_pile_up`
+            await move_back_at_once(service, ck, writer, moves_again=True)
 
 
 @graded(part="B+", points=1, within=90.0, rules="B4 B1", symptom="wrong")
