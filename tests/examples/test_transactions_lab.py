@@ -2,7 +2,7 @@
 
 import shutil
 from collections import Counter
-from random import Random
+from itertools import count
 
 import pytest
 from shardkv_helpers import A, B, C
@@ -13,7 +13,7 @@ from labs.course import inherited_course
 from labs.simulation.sim_cluster import SimCluster
 from labs.testing import NONE, Edit, Faults
 from tests.commands import ROOT, lab
-from tests.lab_helpers.test_senseless_replies import LIES
+from tests.lab_helpers.random_answers import Liar
 from tests.simulating import run
 
 COURSE = inherited_course()
@@ -128,11 +128,12 @@ def test_a_solution_of_another_design_gets_all_points(design, tmp_path):
 def test_senseless_replies_crash_no_episode(kind, monkeypatch):
     """The lies begin when the step is stopped, so they reach the meanwhiles and the checks that watch."""
     monkeypatch.syspath_prepend(LAB.solution)
-    peek, random = SimCluster.peek, Random(1)
+    peek, seeds = SimCluster.peek, count(1)
 
     async def lie(cluster, address, request, timeout):
         reply = await peek(cluster, address, request, timeout)
-        return random.choice(LIES[kind](reply)) if cluster.episode_triggered and type(reply).__name__ == kind else reply
+        is_due = cluster.episode_triggered and type(reply).__name__ == kind
+        return Liar(next(seeds)).lie(request, reply) if is_due else reply
 
     monkeypatch.setattr(SimCluster, "peek", lie)
     for item in (each for each in graded_items(COURSE, *LAB.suites).values() if each.grade.episodes):
