@@ -82,8 +82,9 @@ export class Replica {
 
   /** The view number for the next Ping. The current number means that this server is ready for the next view. */
   get pingViewnum() {
+    if (this.view.primary === this.name && !this.isValid) return 0; // it has restarted
     const waitsForBackup = this.isPrimary && !this.backupIsSynced && !this.backupSeemsDead;
-    const waitsForData = [this.view.primary, this.view.backup].includes(this.name) && !this.isValid;
+    const waitsForData = this.isBackup && !this.isValid;
     return waitsForBackup || waitsForData ? this.view.viewnum - 1 : this.view.viewnum;
   }
 

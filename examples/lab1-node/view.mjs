@@ -31,8 +31,9 @@ export class ViewService {
     server.silentTicks = 0;
     server.viewnum = viewnum;
     if (viewnum === 0) this.#saysItRestarted(me, server);
-    else if (me === this.view.primary && viewnum === this.view.viewnum && !this.#primaryRestarted) {
+    else if (me === this.view.primary && viewnum === this.view.viewnum) {
       this.#acknowledged = true;
+      this.#primaryRestarted = false; // its Ping(0) was late; a primary that has restarted keeps sending 0
     }
     this.#advance();
     return this.view;
