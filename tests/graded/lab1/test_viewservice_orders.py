@@ -90,8 +90,12 @@ async def play_side_by_side(cluster: Cluster, orders: list[list[Event]]) -> None
             async with starting:  # many starts at once would delay the Pings of the others
                 await cluster.start("viewserver", name)
             players = Players(cluster, name)
-            with about_newest_view(players):
-                await Order.play(players, order)
+            try:
+                with about_newest_view(players):
+                    await Order.play(players, order)
+            except AssertionError:
+                await starting.acquire()  # during a start, any failure would be reported as a failure to start
+                raise
             await cluster.kill(name)
 
     names = [f"order{number}-vs" for number, _ in enumerate(orders, len(cluster.names) + 1)]

@@ -166,20 +166,30 @@ def about_newest_view(players: Players) -> Iterator[None]:
 
 def check_succession(earlier: View, later: View, acknowledged: set[int], context: str = "") -> None:
     """Raise `AssertionError` unless `later` may directly follow `earlier`. `context` ends the message."""
-
-    def fail(rules: str, problem: str) -> NoReturn:
-        with about(rules=rules, answers=[later, earlier]):
-            raise AssertionError(f"{earlier} was followed by {later}, {problem}{context}")
-
-    if later.viewnum != earlier.viewnum + 1:
-        fail("A3 A5", f"expected number {earlier.viewnum + 1}: views are numbered without gaps")
-    if earlier.viewnum not in acknowledged:
-        fail("A5", f"but {earlier.primary} never sent Ping({earlier.viewnum}) to acknowledge it")
+    check_turn(earlier, later, acknowledged, context)
     if earlier.viewnum and (not later.primary or later.primary not in (earlier.primary, earlier.backup)):
         holders = " and ".join(filter(None, (earlier.primary, earlier.backup))) or "a server of that view"
-        fail("A6", f"but only {holders} can have the data")
+        _reject(earlier, later, "A6", f"but only {holders} can have the data{context}")
     if later.primary == later.backup:
-        fail("A3 A4", "but one server cannot be both primary and backup")
+        _reject(earlier, later, "A3 A4", f"but one server cannot be both primary and backup{context}")
+
+
+def check_turn(earlier: View, later: View, acknowledged: set[int], context: str = "") -> None:
+    """Like `check_succession`, but check only the number of `later`, and that `earlier` was acknowledged."""
+    number = earlier.viewnum
+    if later.viewnum == number:
+        role = "primary" if later.primary != earlier.primary else "backup"
+        _reject(earlier, later, "A3 A5", f"so view {number} changed its {role} under the same number{context}")
+    if later.viewnum != number + 1:
+        _reject(earlier, later, "A3 A5", f"expected number {number + 1}: views are numbered without gaps{context}")
+    if number not in acknowledged:
+        primary = earlier.primary or "its primary"
+        _reject(earlier, later, "A5", f"but {primary} never sent Ping({number}) to acknowledge it{context}")
+
+
+def _reject(earlier: View, later: View, rules: str, problem: str) -> NoReturn:
+    with about(rules=rules, answers=[later, earlier]):
+        raise AssertionError(f"{earlier} was followed by {later}, {problem}")
 
 
 def check_number(what: str, view: View) -> None:

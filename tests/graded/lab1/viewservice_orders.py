@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple, NoReturn
 
-from viewservice_helpers import NEWEST, QUIET_ROUNDS, ROUNDS, Players, check_succession
+from viewservice_helpers import NEWEST, QUIET_ROUNDS, ROUNDS, Players, check_succession, check_turn, expect_view
 
 from common.protocol import PING_INTERVAL, View
 from labs.testing import about
@@ -76,7 +76,10 @@ class Order:
     async def play(cls, players: Players, events: Sequence[Event]) -> None:
         """Play the events on a new view server. At the end, all servers recover."""
         await players.ping("pb-1", 0)
-        order = cls(players, await players.reach({"pb-1": NEWEST}, "pb-1", ""))
+        first = await players.reach({"pb-1": NEWEST}, "pb-1", "")
+        with about(rules="A3"):
+            expect_view(first, View(1, "pb-1", ""), "the first server to ping becomes primary of view 1")
+        order = cls(players, first)
         for event in events:
             await order._play(event)
         if troubled := [name for name, server in order._servers.items() if server.is_silent or server.lags_at]:
@@ -192,6 +195,7 @@ class Order:
         """Check that the rules allow this new view now."""
         are_all_suspected = self._suspected >= {old.primary, old.backup} - {""}
         if self._may_empty_view and not new.primary and are_all_suspected:
+            check_turn(old, new, self._acknowledged, self._so_far)
             return
         check_succession(old, new, self._acknowledged, self._so_far)
         change = f"{old} was followed by {new}"
