@@ -5,7 +5,7 @@ from types import MappingProxyType
 from typing import Final, Literal
 
 from pbservice_helpers import Service
-from pbservice_recovery import check_recovery
+from pbservice_recovery import PingCounts, check_recovery
 from pbservice_stage import DEAD_WITHIN, TRANSFER_WITHIN, two_servers_are_silent
 
 from common.protocol import PING_INTERVAL, GetView, View
@@ -56,6 +56,7 @@ class PrimaryBackupPlayer(StorePlayer):
         self._replied_by: dict[float, str] = {}
         """For each operation, by the time of its call: the last server that has replied to its clerk."""
         cluster.trap_if(self._note_reply)
+        self._pings = PingCounts(cluster)
 
     def _note_reply(self, message: Message) -> bool:
         if message.is_reply and message.src in self.clerks and message.dst in SERVERS:
@@ -196,7 +197,7 @@ class PrimaryBackupPlayer(StorePlayer):
         for name in SERVERS:
             if not self._runs(name) and (name in self.killed or len(self.service.servers) < 2):
                 await self._start_server(name)
-        await check_recovery(self.service, self.pending, self.keys, await self._excused_primaries())
+        await check_recovery(self.service, self.pending, self.keys, await self._excused_primaries(), self._pings)
 
     async def _excused_primaries(self) -> set[str]:
         """Return the servers with which, as its primary, the service may have stopped for good."""
