@@ -104,6 +104,12 @@ FORMER_TITLES = {
     ),
     "One or two lost Pings, or a late reply to one, do no harm": "One or two lost Pings do not count as a death",
     "A Put waits for a silent backup until it replies or leaves the view": "A silent backup confirms nothing",
+    "The backup has what clerks have read, even if messages between the servers are lost or late": (
+        "Primary and backup stay equal when a reply of the backup is lost"
+    ),
+    "If the only server with the data restarts, no clerk gets an answer": (
+        "A lone primary that restarts does not serve without its data"
+    ),
     "Any majority can decide, and the other peers can learn its decisions": "Any majority can decide, whoever is in it",
     "A late promise counts neither for a later ballot nor as a vote": (
         "A late promise for an earlier ballot does not count for a later one"

@@ -39,7 +39,7 @@ def test_a_server_without_a_duplicate_table_first_fails_the_test_of_retries(tmp_
     course = course_of()
     write_solution(course, "lab1", 4, tmp_path)
     names = [item.name for item in failed_tests(course, "lab1::stage5", tmp_path)]
-    assert names == ["test_at_most_once", "test_equal_appends"]
+    assert names == ["test_at_most_once", "test_clerk_restarts", "test_equal_appends"]
 
 
 @pytest.mark.parametrize("edition", EDITIONS)

@@ -5,8 +5,7 @@ The starting state is the same as in `test_pbservice.py`.
 
 import asyncio
 import math
-from collections.abc import Callable, Collection
-from contextlib import AbstractContextManager, nullcontext, suppress
+from collections.abc import Collection
 from typing import Final
 
 from pbservice_helpers import (
@@ -14,12 +13,23 @@ from pbservice_helpers import (
     UNCHANGED,
     VIEW_WITHIN,
     Service,
-    acknowledges,
-    expect_letters,
     expect_tokens,
     expect_value,
 )
 from pbservice_recovery import settled_view
+from pbservice_traps import (
+    BOTH_WAYS,
+    LARGE,
+    MEDIUM,
+    TRANSFER_WITHIN,
+    add_tapped_server,
+    is_data,
+    is_forward,
+    keep_pinging,
+    lose_if,
+    slow_transfer,
+    survives_slow_transfers,
+)
 
 from common.protocol import DEAD_PINGS, PING_INTERVAL, Ping, View
 from labs.testing import (
@@ -27,7 +37,6 @@ from labs.testing import (
     Clerk,
     Cluster,
     Faults,
-    Message,
     NotInTime,
     Trap,
     about,
@@ -39,19 +48,8 @@ from labs.testing import (
 
 SUITE = "pbservice"
 
-TRANSFER_WITHIN: Final = 3.0
-"""A new backup must get a few megabytes within this many seconds, even if no clerk sends a request."""
-
-LARGE: Final = 100_000
-"""Characters in a random value by whose size a test recognises the messages of a transfer."""
-MEDIUM: Final = 20_000
-"""The same for the messages that forward one operation."""
-
 GUESTS: Final = 100
 """While a copy of a request is delayed, this many other clerks write."""
-BOTH_WAYS: Final = (("pb-1", "pb-2"), ("pb-2", "pb-1"))
-"""The links between primary and backup. A primary may send its data to the backup, or the backup may ask for it."""
-
 HeldRequest = tuple[str, str, int]
 """The sender, the receiver and the number of a held request."""
 
@@ -74,12 +72,12 @@ async def append_without_reply(service: Service, ck: Clerk, other: Clerk) -> asy
     return append
 
 
-@graded(part="B+", points=1, within=40.0, rules="B2", symptom="wrong")
+@graded(part="B+", points=0.5, within=40.0, rules="B2", symptom="wrong")
 async def test_equal_appends(cluster: Cluster) -> None:
     """Identical requests are all executed, and late copies of a request are not.
 
-    Two clerks append the same text again and again. In the simulation, late copies of their requests follow, one of
-    them after some seconds. None may be executed. That part does not count for points.
+    Two clerks append the same text again and again. Then late copies of other requests arrive, one of them after four
+    seconds. None of these may be executed.
     """
     service = await Service.start(cluster, 1)
     clerks = [await service.clerk(f"ck-{number}") for number in (1, 2)]
@@ -89,8 +87,7 @@ async def test_equal_appends(cluster: Cluster) -> None:
     await service.append(clerks[0], "k", "z")
     with catches(lost="a server that takes a new request for a duplicate, for example because it has the same text."):
         await service.check(clerks[0], "k", "zzzzzzz", "seven Appends were answered")
-    # `test_late_duplicate` and `test_late_retry` give the points for this, but need a backup.
-    if cluster.world == "sim" and cluster.has_rule("B9"):
+    if cluster.has_rule("B9"):
         await send_late_copies(service, *clerks)
 
 
@@ -104,7 +101,7 @@ async def send_late_copies(service: Service, ck: Clerk, other: Clerk) -> None:
     await service.append(ck, "d", "D")
     for number in range(20):
         await service.put(other, f"other-{number}", "e")
-        await cluster.sleep(0.25)
+        await cluster.sleep(2 * PING_INTERVAL)
     requests.repeat()
     await cluster.sleep(3 * PING_INTERVAL)
     with catches(twice="a server that forgets executed requests after some time, or when other clerks send requests."):
@@ -147,7 +144,7 @@ async def test_duplicates_move_with_data(cluster: Cluster) -> None:
         await service.check(other, "k", "D", "ck-1 appended D once, and ck-2 had read it before pb-2 became backup")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B2")
+@graded(part="B+", points=0.5, within=60.0, rules="B2")
 async def test_late_retry(cluster: Cluster) -> None:
     """A retry that comes seconds later is still a duplicate.
 
@@ -175,149 +172,30 @@ async def test_late_retry(cluster: Cluster) -> None:
 async def test_clerk_restarts(cluster: Cluster) -> None:
     """A clerk that restarts is a new clerk.
 
-    Three times, a clerk sends one Append and restarts.
+    Three times, a clerk sends one Append and restarts. Then late copies of these requests arrive, in a course that
+    allows them.
     """
     service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")
+    requests = cluster.trap("ck-1", "pb-1", count=math.inf, holds=False)
     for letter in "abc":
         await service.append(ck, "k", letter)
         await cluster.kill("ck-1")
         await cluster.restart("ck-1")
+    requests.close()
     with catches(
         lost="a clerk that keeps its name and numbers its requests from 1 again, so that new requests look like "
         "duplicates."
     ):
         await service.check(ck, "k", "abc", "three Appends were answered")
-
-
-# --- forwarding ------------------------------------------------------------------------------------------------------
-
-
-@graded(part="B+", points=1, within=60.0, rules="B3", symptom="wrong")
-async def test_no_answer_before_backup(cluster: Cluster) -> None:
-    """A Put is not answered before the backup has it.
-
-    The primary cannot reach its backup, which is alive, and gets a Put. Then the primary is killed. If it has answered,
-    the Put is lost.
-    """
-    service = await Service.start(cluster, 2)
-    ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
-    await service.put(ck, "a", "1")
-    cluster.cut("pb-1", "pb-2")
-    put = cluster.spawn(ck.put("a", "2"))
-    answered = await cluster.finishes(put, A_WHILE)
-    await service.kill_primary("pb-1", after_put=False)
-    value = await service.get(other, "a")
-    with catches(lost="a primary that answers although forwarding has failed, or before it forwards."):
-        if answered:
-            expect_value(other, "a", value, "2", "that Put was answered while pb-1 could not reach pb-2")
-    await service.finish(put, 'Put("a", "2") by ck-1')
-    await service.check(other, "a", "2")
-
-
-@graded(part="B+", points=1, within=60.0, rules="B3 B2", symptom="wrong")
-async def test_retried_append_reaches_backup(cluster: Cluster) -> None:
-    """A retried Append reaches the backup, too.
-
-    For a second and a half, everything that pb-1 sends to pb-2 is lost. So a retry and an Append by another clerk may
-    be waiting at the same time when the link is repaired. Then pb-1 is killed, to see what pb-2 has.
-    """
-    service = await Service.start(cluster, 2)
-    ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
-    await service.get(ck, "k")
-    cluster.tap("pb-2", Faults(request_lost=1.0), sources=["pb-1"])
-    append = cluster.spawn(ck.append("k", "R"))
-    await cluster.sleep(1.2)
-    later = cluster.spawn(other.append("k", "S"))
-    await cluster.sleep(0.3)
-    cluster.untap("pb-2")
-    await service.finish(append, 'Append("k", "R") by ck-1')
-    await service.finish(later, 'Append("k", "S") by ck-2')
-    await service.kill_primary("pb-1")
-    value = await service.get(ck, "k")
-    with catches(
-        lost="a primary that does not repeat a forward that has failed, not even when the clerk retries.",
-        twice="a primary that forwards the new value instead of the Append.",
-    ):
-        expect_letters(ck, "k", value, "RS", "both Appends were answered before pb-1 was killed")
-
-
-@graded(part="B+", points=1, within=60.0, rules="B3 B1", symptom="wrong")
-async def test_lost_reply_of_backup(cluster: Cluster) -> None:
-    """Primary and backup stay equal when a reply of the backup is lost.
-
-    The backup has executed A, but its reply does not reach pb-1. Then another clerk appends B, and A is retried only
-    after that. Then pb-1 is killed, to see what pb-2 has.
-    """
-    service = await Service.start(cluster, 2)
-    ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
-    await service.get(ck, "k")
-    cluster.tap("pb-2", Faults(reply_lost=1.0), sources=["pb-1"])
-    before = cluster.calls("pb-2")
-    append = cluster.spawn(ck.append("k", "A"))
-    with about(asked=ck.name, key="k", servers=["pb-1", "pb-2"]):
-        await cluster.until(
-            lambda: append.done() or cluster.calls("pb-2") > before,
-            ANSWER_WITHIN,
-            "pb-2 to get a request after ck-1 began an Append",
-        )
-    service.corner(ck)
-    await cluster.sleep(0.2)
-    cluster.untap("pb-2")
-    await service.append(other, "k", "B")
-    cluster.heal()
-    await service.finish(append, 'Append("k", "A") by ck-1')
-    value = await service.get(other, "k")
-    expect_letters(other, "k", value, "AB", "both Appends were answered")
-    await service.kill_primary("pb-1")
-    with catches(
-        wrong="a primary that forwards B while A is unconfirmed, so that the two servers execute them in different "
-        "orders."
-    ):
-        await service.check(other, "k", value, UNCHANGED)
+    if cluster.has_rule("B9") and cluster.parameters.get("late_copies_of_requests", True):
+        requests.repeat()
+        await cluster.sleep(PING_INTERVAL)
+        with catches(twice="a server that forgets a clerk's requests when that clerk restarts."):
+            await service.check(ck, "k", "abc", "since the last Get, pb-1 has only got copies of answered requests")
 
 
 # --- transfer --------------------------------------------------------------------------------------------------------
-
-
-def carries(message: Message, characters: int) -> bool:
-    """Whether a message is large enough for a random value of this length, even if that is compressed."""
-    return message.size >= characters / 3
-
-
-def is_data(message: Message) -> bool:
-    """Whether this is a request or a reply between two servers that carries a `LARGE` value."""
-    return message.src.startswith("pb-") and carries(message, LARGE)
-
-
-def is_forward(message: Message) -> bool:
-    """Like `is_data`, for a message that has only a `MEDIUM` value."""
-    return message.src.startswith("pb-") and carries(message, MEDIUM) and not is_data(message)
-
-
-def lose_if(cluster: Cluster, is_lost: Callable[[Message], bool]) -> Trap:
-    """Lose these messages on all tapped links, until the trap is closed. Their calls fail at once."""
-
-    async def lose(message: Message) -> None:
-        message.drop()
-
-    def is_caught(message: Message) -> bool:
-        if not is_lost(message):
-            return False
-        cluster.spawn(lose(message))  # it runs when the trap holds the message
-        return True
-
-    return cluster.trap_if(is_caught)
-
-
-def survives_slow_transfers(cluster: Cluster) -> bool:
-    """Whether the course has rules B11 and B12. Without one of them, a slow transfer may stop the service."""
-    return bool(cluster.parameters.get("acknowledges_at_once", True) and cluster.parameters.get("timeouts", True))
-
-
-def slow_transfer(cluster: Cluster) -> AbstractContextManager[None]:
-    """Return a context that ends without a failure if the service stops, in a course that allows this."""
-    return nullcontext() if survives_slow_transfers(cluster) else suppress(NotInTime)
 
 
 def held_requests(cluster: Cluster) -> list[HeldRequest]:
@@ -364,14 +242,6 @@ async def test_primary_dies_before_transfer(cluster: Cluster) -> None:
         if await cluster.finishes(get, 2.0):
             expect_value(other, "a", get.result(), "1", "pb-1 is dead, and its messages to pb-2 were held back")
     cluster.cancel(get)
-
-
-async def add_tapped_server(service: Service, primary: str) -> None:
-    """Start the next server, with taps on its links to and from the primary, and wait until it is backup."""
-    service.cluster.tap(primary)
-    name = await service.add_server()
-    service.cluster.tap(name)
-    await service.until_view(primary, name)
 
 
 async def kill_after_first_part(service: Service) -> None:
@@ -626,14 +496,22 @@ async def until_settled_by_itself(service: Service) -> None:
     await service.cluster.sleep(TRANSFER_WITHIN)
 
 
+async def hear_late(service: Service) -> None:
+    """Wait until pb-2 has been backup for a moment. Only then stop losing the replies of the view service."""
+    await service.until_view("pb-1", "pb-2")
+    await service.cluster.sleep(3 * PING_INTERVAL)
+    service.cluster.untap("vs")
+
+
 @graded(part="B+", points=0.5, within=90.0, rules="B5")
 async def test_transfer_without_operations(cluster: Cluster) -> None:
     """A new backup gets all data even if no clerk sends a request.
 
     The primary has five megabytes, four of them in 400 keys. It has also executed an Append whose clerk still waits for
-    the reply. Messages to the new backup are lost or arrive twice. Then the backup is cut off for a while, misses a
-    Put, and becomes backup again. Finally the primary dies. Also looks for: a transfer without the duplicate table, or
-    in too many small parts; a backup that counts a repeated part twice.
+    the reply. Messages to the new backup are lost or arrive twice, and the primary hears of the view late. Then the
+    backup is cut off for a while, misses a Put, and becomes backup again. This time the backup hears of the view late,
+    the first large message is lost, and no clerk sends a request. Finally the primary dies. Also looks for: a transfer
+    without the duplicate table, or in too many small parts; a backup that counts a repeated part twice.
     """
     service = await Service.start(cluster, 1)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -642,21 +520,32 @@ async def test_transfer_without_operations(cluster: Cluster) -> None:
     values = {f"key-{number}": str(number % 10) * 10_000 for number in range(400)} | {"last": "0123456789" * 100_000}
     for key, value in values.items():
         await service.put(other, key, value)
+    cluster.tap("vs", Faults(reply_lost=1.0), sources=["pb-1"])
     await service.add_server()
     duplicate = 0.5 if cluster.parameters.get("copies_between_servers", True) else 0.0
     cluster.tap("pb-2", Faults(request_lost=0.2, reply_lost=0.3, duplicate=duplicate), sources=["pb-1"])
-    await service.until_view("pb-1", "pb-2")
-    await until_settled_by_itself(service)
+    cluster.tap("pb-1", sources=["pb-2"])
+    await hear_late(service)
+    await cluster.until_sent("pb-1", "vs", 2, VIEW_WITHIN)  # it learns of its backup
+    with catches(hang="a server that gives up the transfer if the other one does not know the view yet."):
+        await service.put(other, "key-0", "old")  # not a new key: the longest value must stay the last one
+    await cluster.until_sent("pb-1", "vs", 3, VIEW_WITHIN)  # it ends the transfer, and acknowledges the view
     for link in (("pb-2", "vs"), ("pb-1", "pb-2")):
         cluster.cut(*link)
     await service.until_view("pb-1", "")
     values["key-0"] = "new"
     await service.put(other, "key-0", "new")
+    cluster.tap("vs", Faults(reply_lost=1.0), sources=["pb-2"])
     for link in (("pb-2", "vs"), ("pb-1", "pb-2")):
         cluster.join(*link)
-    await service.until_view("pb-1", "pb-2")
+    await hear_late(service)
+    data = lose_if(cluster, is_data)
+    await data.next(TRANSFER_WITHIN)
+    data.close()
     await until_settled_by_itself(service)
-    with catches(hang="a primary that sends the data only with the next operation, or too slowly."):
+    with catches(
+        hang="a transfer that waits for the next operation, is too slow, or ends at a refusal or a failed call."
+    ):
         await service.kill_primary("pb-1", after_put=False)
     with catches(lost="a primary that sends the data only with the next operation; a backup that keeps its old data."):
         for key in list(values)[::40]:
@@ -746,139 +635,6 @@ async def test_transfer_begins_again(cluster: Cluster) -> None:
             await service.check(reader, key, value + "!", "pb-2 had been backup for three seconds when pb-1 was killed")
 
 
-async def deliver_until(cluster: Cluster, task: asyncio.Task[None], is_due: Callable[[int], bool]) -> None:
-    """Until the task ends, deliver the held requests between pb-1 and pb-2 whose numbers are due."""
-    end = cluster.now() + ANSWER_WITHIN
-    while not await cluster.finishes(task, PING_INTERVAL / 4) and cluster.now() < end:
-        for link in BOTH_WAYS:
-            for held in cluster.held(*link):
-                if is_due(held.number):
-                    cluster.deliver(*link, held.number)
-
-
-@graded(part="B+", points=0.5, within=90.0, rules="B5 B9", symptom="wrong")
-async def test_old_data_for_a_restarted_backup(cluster: Cluster) -> None:
-    """Data that arrives late does not replace newer data, even after the backup restarts.
-
-    Both servers are cut off from the view service, so the view stays the same. Every second request between pb-1 and
-    its new backup is held back, so pb-1 sends it again. Then "a" gets a new value, pb-2 restarts, and the old messages
-    arrive. In the end pb-2 takes over. In a course without rule B11 or B12, the service may stop.
-    """
-    service = await Service.start(cluster, 1)
-    ck, ck_later, ck_last = [await service.clerk(f"ck-{number}") for number in (1, 2, 3)]
-    await service.put(ck, "a", "old")
-    await service.get(ck_later, "a")
-    await service.get(ck_last, "a")
-    await service.add_server()
-    for link in BOTH_WAYS:
-        cluster.hold(*link)
-    await service.until_view("pb-1", "pb-2")
-    await cluster.sleep(2 * PING_INTERVAL)
-    cluster.cut("pb-1", "vs")
-    await cluster.sleep(8 * PING_INTERVAL)
-    if (await service.view()).primary == "pb-2":
-        return  # pb-2 has become primary without the data. The tests of rule B5 report that.
-    cluster.cut("pb-2", "vs")
-    first = cluster.spawn(ck.put("b", "first"))
-    await deliver_until(cluster, first, lambda number: number % 2 == 0)
-    old = {held.number for link in BOTH_WAYS for held in cluster.held(*link)}
-    put = cluster.spawn(ck_later.put("a", "new"))
-    await deliver_until(cluster, put, lambda number: number not in old)
-    await cluster.kill("pb-2")
-    cluster.join("pb-2", "vs")
-    await cluster.restart("pb-2")
-    await cluster.sleep(2 * PING_INTERVAL)
-    cluster.cut("pb-2", "vs")
-    for link in BOTH_WAYS:
-        cluster.release(*link)
-    later = cluster.spawn(ck_last.put("c", "later"))
-    await cluster.finishes(later, A_WHILE)
-    cluster.join("pb-2", "vs")
-    await cluster.sleep(8 * PING_INTERVAL)
-    cluster.heal()
-    with (
-        catches(
-            lost="a backup that accepts data because it belongs to the current view, although it was sent before the "
-            "backup restarted."
-        ),
-        slow_transfer(cluster),
-    ):
-        for task, key in ((first, "b"), (put, "a"), (later, "c")):
-            await service.finish(task, f'Put("{key}", …)')
-        if (await service.view()).primary == "pb-1":
-            await service.kill_primary()
-        for key, value in (("a", "new"), ("b", "first"), ("c", "later")):
-            hint = "that Put was answered, and pb-1 was alive when pb-2 restarted"
-            await service.check(await service.clerk(f"reader-{key}"), key, value, hint)
-    cluster.cancel(first, put, later)
-
-
-async def restart_during_a_put(service: Service, backup: str, ck: Clerk, key: str, value: str) -> asyncio.Task[None]:
-    """Begin a Put of a `MEDIUM` value, and restart the backup. Its confirmation arrives after the next transfer."""
-    cluster = service.cluster
-    forward = cluster.trap_if(is_forward, count=1, holds=False)
-    confirmation = cluster.trap_if(lambda each: bool(forward.caught) and each.is_reply and each.dst == backup, count=1)
-    put = cluster.spawn(ck.put(key, value))
-    await confirmation.next(3 * PING_INTERVAL)
-    confirmation.close()
-    await cluster.kill(backup)
-    data = cluster.trap_if(is_data, count=1, holds=False)
-    cluster.join(backup, "vs")
-    await cluster.restart(backup)
-    await data.next(2 * PING_INTERVAL)
-    confirmation.release()
-    await cluster.until_sent(backup, "vs", 3, VIEW_WITHIN)  # it reports whether it has the data
-    return put
-
-
-@graded(part="B+", points=0.5, within=90.0, rules="B5 B8 B9")
-async def test_backup_restarts_in_its_view(cluster: Cluster) -> None:
-    """A backup that restarts without a new view gets every value again.
-
-    pb-2 restarts before pb-1 has acknowledged the view, and later takes over. In a course with rules B11 and B12, its
-    backup pb-3 then restarts while pb-2 is cut off from the view service. Each time a Put is under way, and its
-    confirmation arrives only after the restart.
-    """
-    service = await Service.start(cluster, 1)
-    ck = await service.clerk("ck-1")
-    large, value = random_text(cluster, LARGE), random_text(cluster, MEDIUM)
-    await service.put(ck, "large", large)
-    hint = "that Put was answered, and the primary was alive when its backup restarted"
-    view = View((await service.view()).viewnum + 1, "pb-1", "pb-2")
-    cluster.tap("vs")
-    acknowledgements = lose_if(cluster, lambda message: acknowledges(message, view))
-    await add_tapped_server(service, "pb-1")
-    await cluster.sleep(3 * PING_INTERVAL)
-    with slow_transfer(cluster):
-        put = await restart_during_a_put(service, "pb-2", ck, "a", value)
-        acknowledgements.close()
-        await service.finish(put, 'Put("a", …) by ck-1')
-        await service.kill_primary("pb-1")
-        await service.check(ck, "large", large, hint)
-        await service.check(ck, "a", value, hint)
-    if not survives_slow_transfers(cluster):
-        return
-
-    await add_tapped_server(service, "pb-2")
-    await service.settle()
-    view = await service.until_backup()
-    cluster.cut(view.backup, "vs")
-    cluster.cut(view.primary, "vs")
-    for _ in range(DEAD_PINGS + 2):  # Late Pings from before the transfer keep the backup from taking over.
-        await cluster.call("vs", Ping(view.backup, view.viewnum - 1))
-        await cluster.sleep(PING_INTERVAL)
-    if await service.view() != view:
-        return  # The tests of rule B11 report that.
-    put = await restart_during_a_put(service, view.backup, ck, "b", value)
-    cluster.heal()
-    await service.finish(put, 'Put("b", …) by ck-1')
-    with catches(
-        lost="a primary that sends its data only once in each view, or that accepts a confirmation from before the "
-        "backup's restart."
-    ):
-        await service.check(ck, "b", value, hint)
-
-
 @graded(part="B+", points=1, within=90.0, rules="B11 B5 A1 A4")
 async def test_backup_without_data(cluster: Cluster) -> None:
     """No data is lost while a server that has it is alive.
@@ -924,14 +680,8 @@ async def restart_primary(service: Service, view: View, after: float, backup_see
     The primary has `after` seconds to send the data.
     """
     cluster = service.cluster
-
-    async def send_old_pings() -> None:
-        while True:
-            await cluster.call("vs", Ping(view.backup, view.viewnum - 1))
-            await cluster.sleep(PING_INTERVAL)
-
     cluster.cut(view.backup, "vs")
-    old_pings = cluster.spawn(send_old_pings())
+    old_pings = cluster.spawn(keep_pinging(cluster, Ping(view.backup, view.viewnum - 1)))
     await cluster.sleep(after + PING_INTERVAL)
     cluster.cut(view.primary, "vs")
     await cluster.sleep((DEAD_PINGS + 2) * PING_INTERVAL)
@@ -1028,10 +778,10 @@ async def bring_backup_back(service: Service, ck: Clerk, other: Clerk, is_empty:
     await (cluster.sleep(3 * PING_INTERVAL) if is_empty else data.next(TRANSFER_WITHIN))
     await service.until_acknowledged(view)
     cluster.cut(primary, "vs")
-    try:
-        await service.until_view(spare, "")
-        await cluster.kill(primary)
-    except NotInTime:  # This transfer ends only with the Append, or only while the primary can ping. Both are allowed.
+    takeover = cluster.spawn(service.until_view(spare, ""))
+    if not await cluster.finishes(takeover, A_WHILE if is_empty else TRANSFER_WITHIN):
+        # This transfer ends only with the Append, or only while the primary can ping. Both are allowed.
+        cluster.cancel(takeover)
         cluster.untap(backup)
         cluster.heal()
         await cluster.sleep(2 * PING_INTERVAL)  # the primary is heard again before the transfer ends
@@ -1039,6 +789,7 @@ async def bring_backup_back(service: Service, ck: Clerk, other: Clerk, is_empty:
         await service.finish(append, f'Append("{key}", …) by {ck.name}')
         await service.put(other, key, "")  # in a later transfer, the value would look like a forwarded operation
         return False
+    await cluster.kill(primary)
     forwards.close()
     cluster.join(backup, "vs")
     await service.until_view(spare, backup)
@@ -1088,17 +839,17 @@ async def test_long_keys(cluster: Cluster) -> None:
 # --- requests that come late or twice --------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=60.0, rules="B2 B9", symptom="wrong")
+@graded(part="B+", points=0.5, within=60.0, rules="B2 B9", symptom="wrong")
 async def test_late_duplicate(cluster: Cluster) -> None:
     """A late copy of a request that was already answered is not executed.
 
-    A clerk sends two Appends and two Puts. The network delivers each request at once, and a copy of it some seconds
-    later. Another clerk overwrites the value of the Puts. After that, the delayed copies arrive. The copies of a third
-    clerk also include Gets, and a Put that changes nothing. Then pb-1 is killed, to see what pb-2 has. In the
-    simulation, a hundred more clerks write before the copies arrive. That part does not count for points. In a course
-    without rule B13, only the clerk's last request is copied. Looks for: a server that recognises repeated requests
-    only if they are the clerk's newest, if they are Appends, if they had an effect, or (in the simulation) if the clerk
-    has written recently; a Get that lowers or deletes its client's number in the duplicate table.
+    A clerk sends two Appends and two Puts, and another clerk overwrites the value of the Puts. After that, a copy of
+    each request arrives. The copies of a third clerk also include Gets, and a Put that changes nothing. Then pb-1 is
+    killed, to see what pb-2 has. In the simulation, a hundred more clerks write before the copies arrive. That part
+    does not count for points. In a course without rule B13, only the clerk's last request is copied. Looks for: a
+    server that recognises repeated requests only if they are the clerk's newest, if they are Appends, if they had an
+    effect, or (in the simulation) if the clerk has written recently; a Get that lowers or deletes its client's number
+    in the duplicate table.
     """
     service = await Service.start(cluster, 2)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -1111,7 +862,6 @@ async def test_late_duplicate(cluster: Cluster) -> None:
             requests.close()
             requests = cluster.trap("ck-1", "pb-1", count=math.inf, holds=False)
         await service.put(ck, "p", value)
-    due = cluster.now() + (2.0 if cluster.world == "process" else 5.0)  # a server may forget clients after a while
     await service.put(other, "p", "newest")
     with catches(lost="a late copy of an earlier request that is executed again."):
         await service.check_late_copies(await service.clerk("ck-3"), other, ["pb-1"], "c", only_newest)
@@ -1119,7 +869,6 @@ async def test_late_duplicate(cluster: Cluster) -> None:
         guest = await service.clerk(f"guest-{number}")
         await service.put(guest, "guest", guest.name)
         await cluster.kill(guest.name)
-    await cluster.sleep(max(0.0, due - cluster.now()))
     requests.repeat()
     await cluster.sleep(3 * PING_INTERVAL)
     for _ in range(2):

@@ -5,11 +5,11 @@ The starting state is the same as in `test_pbservice.py`.
 
 import asyncio
 import math
-from collections.abc import Awaitable, Sequence
+from collections.abc import Awaitable
+from functools import partial
 
 from pbservice_helpers import (
     A_WHILE,
-    MOST_CALLS,
     OLD_PRIMARY,
     UNCHANGED,
     VIEW_WITHIN,
@@ -19,7 +19,6 @@ from pbservice_helpers import (
     ask_for_a_new_key,
     clerk_of_old_primary,
     concurrent_appends,
-    count_calls,
     crash_and_restart,
     delayed_get,
     expect_letters,
@@ -146,26 +145,32 @@ async def test_primary_restarts_at_once(cluster: Cluster) -> None:
 
 @graded(part="B+", points=1, within=60.0, rules="B8 A4", symptom="wrong")
 async def test_lone_primary_restarts(cluster: Cluster) -> None:
-    """A lone primary that restarts does not serve without its data.
+    """If the only server with the data restarts, no clerk gets an answer.
 
-    The only server is killed and started again before the view server can notice its silence. In a second service, it
-    starts again only after the view server has given it up for dead. Its data is lost, so any answer would be wrong.
-    Also looks for: a view service that takes a server which it has forgotten for a new one.
+    A lone primary is killed and started again before the view server can notice its silence. In a second service, it
+    starts again only after the view server has given it up for dead. In a third, it has a backup, which it can reach
+    only after the restart. The data is lost, so any answer would be wrong. Also looks for: a view service that takes a
+    server which it has forgotten for a new one.
     """
 
-    async def restart(prefix: str, after: float) -> None:
-        vs, pb = f"{prefix}vs", f"{prefix}pb-1"
+    async def restart(prefix: str, after: float, has_backup: bool = False) -> None:
+        vs, pb, backup = f"{prefix}vs", f"{prefix}pb-1", f"{prefix}pb-2"
         await cluster.start("viewserver", vs)
         await cluster.start("pbserver", pb, viewserver=vs)
         ck = await cluster.clerk(f"{prefix}ck-1", viewserver=vs)
         await Asking(cluster).put(ck, f"{prefix}a", "1")
+        if has_backup:
+            await cluster.start("pbserver", backup, viewserver=vs)
+            cluster.partition([pb], [backup])
         await cluster.until_sent(pb, vs, 3, VIEW_WITHIN)  # it has acknowledged the view
         before = await cluster.call(vs, GetView())
         await cluster.kill(pb)
         await cluster.sleep(after)
         await cluster.restart(pb)
+        cluster.heal()
         get = cluster.spawn(ck.get(f"{prefix}a"))
-        if await cluster.finishes(get, A_WHILE):
+        # On a busy machine, the backup may have got the data before the partition.
+        if await cluster.finishes(get, A_WHILE) and not (has_backup and get.result() == "1"):
             view = await cluster.call(vs, GetView())
             outcome = f"is still {view}" if view == before else f"is now {view}"
             with about(asked=ck.name, key=f"{prefix}a", servers=[vs, pb]):
@@ -181,6 +186,8 @@ async def test_lone_primary_restarts(cluster: Cluster) -> None:
     ):
         await restart("", after=0.0)
         await restart("second-", after=2 * DEAD_PINGS * PING_INTERVAL)
+    with catches(wrong="a restarted primary that gives its backup a transfer without any data."):
+        await restart("third-", after=0.0, has_backup=True)
 
 
 # --- old primaries ---------------------------------------------------------------------------------------------------
@@ -250,8 +257,7 @@ async def test_pings_that_hang(cluster: Cluster) -> None:
         wrong="a primary that answers Gets without asking its backup, even if only for keys that it does not have."
     ):
         await not_stale(cluster, get, "1", OLD_PRIMARY)
-    cluster.release("pb-1", "vs")
-    await heals(service, get, "111")
+    cluster.cancel(get)
 
 
 @graded(part="B+", points=0.5, within=60.0, rules="B3", symptom="wrong")
@@ -279,12 +285,8 @@ async def test_ping_confirms_no_get(cluster: Cluster) -> None:
     First, pb-1 and pb-2 hear nothing from each other for half a second, but both keep pinging. A Get must wait. Then
     pb-1 is paused while it waits for the reply to a Ping, which still names it as primary. pb-2 takes over, and a=111
     is written there. When pb-1 resumes, it finds the old reply and a new Get, and can reach no other server.
-
-    In the simulation, pb-1 then gets two more Gets: one of a key that it has never had, and one after it has heard that
-    it is now backup. That part does not count for points.
     """
     service, ck_old, ck_new = await two_clerks(cluster, 2)
-    late_clerks = [await clerk_of_old_primary(service, number) for number in (2, 3)] if cluster.world == "sim" else []
     for name in service.servers:
         cluster.tap(name, sources=service.servers)
     await cluster.sleep(PING_INTERVAL)  # until calls that do not pass these taps have ended
@@ -317,29 +319,6 @@ async def test_ping_confirms_no_get(cluster: Cluster) -> None:
     with catches(wrong="a primary that trusts its last Ping instead of asking its backup."):
         await not_stale(cluster, get, "1", "pb-1 was replaced while it was paused, and could not reach pb-2")
     cluster.cancel(get)
-    # `test_pings_that_hang` and `test_backup_executes_nothing_by_itself` give the points for this, but need a transfer.
-    if cluster.world == "sim":
-        await ask_replaced_primary(service, ck_new, *late_clerks)
-
-
-async def ask_replaced_primary(service: Service, ck_new: Clerk, first: Clerk, second: Clerk) -> None:
-    """Check that pb-1, whose Pings are held, denies no new key: neither before nor after it hears of its new role."""
-    cluster = service.cluster
-
-    async def ask(ck: Clerk, hint: str) -> None:
-        get = cluster.spawn(ck.get("new"))
-        if await cluster.finishes(get, A_WHILE):
-            expect_value(ck, "new", get.result(), "1", f"{ck.name} can reach only pb-1, {hint}")
-        cluster.cancel(get)
-
-    await service.put(ck_new, "new", "1")
-    with catches(lost="a primary that answers a Get of a key that it does not have without asking its backup."):
-        await ask(first, "which is no longer primary")
-    cluster.cut("pb-2", "pb-1")  # a transfer would give pb-1 the right answer
-    cluster.release("pb-1", "vs")
-    await cluster.sleep(DEAD_PINGS * PING_INTERVAL)
-    with catches(lost="a server that answers clerks even when it is not primary."), about(rules="B4"):
-        await ask(second, "which has heard that it is no longer primary")
 
 
 async def check_old_append(service: Service, ck: Clerk, answered: bool, by_whom: str) -> None:
@@ -495,47 +474,7 @@ async def test_mutual_forwarding(cluster: Cluster) -> None:
     expect_letters(ck_new, "k", value, "NO", "both Appends were answered")
 
 
-# --- clerks and the view server --------------------------------------------------------------------------------------
-
-
-@graded(part="B+", points=0.5, within=60.0, rules="B6")
-async def test_clerk_keeps_trying(cluster: Cluster) -> None:
-    """A clerk retries until it gets an answer.
-
-    The clerk sends a request before there is any server. Later it cannot reach the primary for five seconds, and after
-    the first of them not the view service either. Looks for: a clerk that gives up; a clerk that retries without a
-    pause, because the view has no primary or because a call has failed. In the simulation, a second
-    outage of twelve seconds shows whether the pauses keep growing. That part does not count for points.
-    """
-    service = Service(cluster)
-    await service.start_view_server()
-    ck = await service.clerk("ck-1")
-    cluster.tap("vs")
-    put = cluster.spawn(ck.put("a", "1"))
-    await expect_pauses(cluster, [("ck-1", "vs")], "while there was no primary")
-    await service.add_server()
-    await service.finish(put, 'Put("a", "1") by ck-1, which was sent before there was a server,')
-    links = [("ck-1", "pb-1"), ("ck-1", "vs")]
-    cluster.tap("pb-1", Faults(request_lost=1.0), sources=["ck-1"])
-    get = cluster.spawn(ck.get("a"))
-    await expect_pauses(cluster, links, "while it could not reach the primary")
-    cluster.tap("vs", Faults(request_lost=1.0), sources=["ck-1"])
-    await expect_pauses(cluster, links, "while it could reach no server")
-    service.corner(ck)
-    await service.unanswered(get, 'Get("a") by ck-1', "the clerk could not reach the primary", 3.0)
-    cluster.untap("pb-1")
-    cluster.untap("vs")
-    cluster.heal()
-    value = await service.finish(get, 'Get("a") by ck-1, which had been cut off for 5 s,')
-    expect_value(ck, "a", value, "1")
-    # `test_long_outage` gives the points for this, but needs a new backup. Without B12, B6 has no limit for a pause.
-    if cluster.world == "sim" and cluster.has_rule("B12"):
-        for name in ("vs", "pb-1"):
-            cluster.tap(name, Faults(request_lost=1.0), sources=["ck-1"])
-        get = cluster.spawn(ck.get("k"))
-        with catches(wrong="a clerk whose pauses keep doubling."):
-            await expect_steady_retries(cluster, ck, ("vs", "pb-1"))
-        cluster.cancel(get)
+# --- servers and the view server -------------------------------------------------------------------------------------
 
 
 @graded(part="B+", points=0.5, within=60.0, rules="B12 B7", symptom="wrong")
@@ -663,8 +602,8 @@ async def test_lost_pings(cluster: Cluster) -> None:
     fail at once, and then they just get no reply. If a server pings once per interval, the view server never misses
     five of its Pings in a row.
 
-    In the simulation, the backup then dies, and a reply with the old view reaches the primary late. Its next Pings must
-    have the number of the new view. That part does not count for points.
+    Then the backup dies, and a reply with the old view reaches the primary late. Its next Pings must have the number of
+    the new view. A course without rule B9 or B11 leaves this out.
     """
     service = await Service.start(cluster, 2)
     await service.put(await service.clerk("ck-1"), "a", "1")
@@ -674,31 +613,41 @@ async def test_lost_pings(cluster: Cluster) -> None:
         for silent in (False, True):
             for part in ("primary", "backup"):
                 await expect_to_stay(service, part, silent)
-    # `test_late_replies_to_pings` gives the points for this, but needs a transfer.
-    if cluster.world == "sim" and cluster.has_rule("B9") and cluster.parameters.get("acknowledges_at_once", True):
+    if cluster.has_rule("B9") and cluster.parameters.get("acknowledges_at_once", True):
         await expect_newest_number(service)
 
 
 async def expect_newest_number(service: Service) -> None:
-    """Kill pb-2. Check that pb-1 keeps pinging with the new number after a late reply with the view before."""
+    """Kill the backup. Check that the primary keeps pinging with the new number after a late reply with the old view.
+
+    On a busy machine, the reply with the new view may come after its call has timed out. So the primary has a second
+    attempt, when the backup restarts.
+    """
     cluster = service.cluster
-    late = await overtaken_reply(service, cluster.kill("pb-2"), "pb-1", "")
-    if late is None:
-        return
-    view = await service.view()
-    await deliver_late_reply(cluster, late)
-    pings = cluster.trap("pb-1", "vs", "Ping", count=math.inf, holds=False)
-    await cluster.sleep(3 * PING_INTERVAL)
-    pings.close()
-    if pings.caught and not any(acknowledges(ping, view) for ping in pings.caught):
-        with (
-            catches(wrong="a server that enters every view that differs from its own, even an older one."),
-            about(servers=["pb-1", "vs"], rules="B9 A1"),
-        ):
-            raise AssertionError(
-                f"pb-1 sent Ping({pings.caught[-1].text()}), expected the number {view.viewnum}: it had heard of view "
-                f"{view.viewnum}, and then got a late reply with an older view"
-            )
+    before = await service.until_backup()
+    primary = before.primary
+    for change, backup in ((cluster.kill, ""), (cluster.restart, before.backup)):
+        late = await overtaken_reply(service, change(before.backup), primary, backup)
+        if late is None:
+            return
+        view = await service.view()
+        await deliver_late_reply(cluster, late)
+        pings = cluster.trap(primary, "vs", "Ping", count=2, holds=False)
+        await pings.next(A_WHILE)  # this one may have been sent before the late reply arrived
+        ping = await pings.next(A_WHILE)
+        if ping is None or acknowledges(ping, view):
+            return
+        cluster.tap("vs")
+        if not await cluster.trap_if(partial(acknowledges, view=view), count=1, holds=False).next(A_WHILE):
+            break
+    with (
+        catches(wrong="a server that enters every view that differs from its own, even an older one."),
+        about(servers=[primary, "vs"], rules="B9 A1"),
+    ):
+        raise AssertionError(
+            f"{primary} sent Ping({pings.caught[-1].text()}), expected the number {view.viewnum}: it had heard of view "
+            f"{view.viewnum}, and then got a late reply with an older view"
+        )
 
 
 async def overtaken_reply(service: Service, change: Awaitable[object], primary: str, backup: str) -> Message | None:
@@ -789,21 +738,6 @@ async def test_late_replies_to_pings(cluster: Cluster) -> None:
 # --- number of calls -------------------------------------------------------------------------------------------------
 
 
-async def expect_steady_retries(cluster: Cluster, ck: Clerk, names: Sequence[str]) -> None:
-    """Watch ck-1 for twelve seconds while its requests to these servers are lost. It must keep trying, with pauses."""
-    for second in range(0, 12, 3):
-        rate = max(await count_calls(cluster, 3.0, *(("ck-1", name) for name in names)))
-        if rate == 0.0:
-            with about(asked=ck.name, key="k"):
-                raise AssertionError(f"ck-1 sent no request between {second} and {second + 3} s after it was cut off")
-        if rate > MOST_CALLS:
-            with about(servers=[ck.name]):
-                raise AssertionError(
-                    f"ck-1 called one server {math.ceil(rate)} times a second while it was cut off, "
-                    f"expected {MOST_CALLS} at most: it has to pause before it tries again"
-                )
-
-
 @graded(part="B+", points=0.5, within=60.0, rules="B6 B7")
 async def test_few_calls(cluster: Cluster) -> None:
     """Servers and clerks pause between calls.
@@ -873,36 +807,6 @@ async def test_few_calls(cluster: Cluster) -> None:
     get = cluster.spawn(ck.get("a"))
     await check("after pb-2, the only server with the data, had restarted")
     cluster.cancel(get)
-
-
-@graded(part="B+", points=0.5, within=90.0, rules="B6 B12", long=True)
-async def test_long_outage(cluster: Cluster) -> None:
-    """A clerk keeps retrying, neither too often nor too rarely.
-
-    First the primary hangs, and the backup takes over. Then everything that the clerk sends is lost for more than ten
-    seconds. The clerk should retry every second, and must do so at least every three seconds. Its last GetView gets no
-    reply at all. Looks for: a clerk that waits half a minute for the primary or the view service; a clerk that retries
-    without a pause, or with pauses that keep doubling.
-    """
-    service = await Service.start(cluster, 2)
-    ck = await service.clerk("ck-1")
-    await service.put(ck, "k", "1")
-    cluster.pause("pb-1")
-    # The view changes after half a second, and the clerk must ask again within three seconds.
-    await service.finish(cluster.spawn(ck.put("k", "2")), 'Put("k", …) by ck-1, whose primary hangs,', 4.5)
-    cluster.resume("pb-1")
-    names = ("vs", "pb-1", "pb-2")
-    for name in names:
-        cluster.tap(name, Faults(request_lost=1.0), sources=["ck-1"])
-    get = cluster.spawn(ck.get("k"))
-    await expect_steady_retries(cluster, ck, names)
-    cluster.untap("vs")
-    unanswered = cluster.trap("ck-1", "vs")
-    await unanswered.next(3.0)
-    unanswered.close()
-    for name in service.servers:
-        cluster.untap(name)
-    expect_value(ck, "k", await service.finish(get, 'Get("k") by ck-1, which had been cut off,'), "2")
 
 
 # --- everything at once ----------------------------------------------------------------------------------------------

@@ -3,10 +3,10 @@
 The starting state is the same as in `test_pbservice.py`.
 """
 
-from pbservice_helpers import Service, expect_pauses
+from pbservice_helpers import Service
 
 from common.protocol import PING_INTERVAL
-from labs.testing import A_LONG_WHILE, Clerk, Cluster, Faults, about, catches, graded, random_text
+from labs.testing import A_LONG_WHILE, Cluster, about, catches, graded, random_text
 
 SUITE = "pbservice"
 
@@ -57,7 +57,7 @@ async def test_view_service_gets_no_values(cluster: Cluster) -> None:
                 )
 
 
-@graded(part="B+", points=1, within=40.0, rules="B5 B8")
+@graded(part="B+", points=0.5, within=40.0, rules="B5 B8")
 async def test_data_survives_the_backup(cluster: Cluster) -> None:
     """The data survives the death of the backup, which gets it again after a restart.
 
@@ -103,9 +103,6 @@ async def test_silent_backup(cluster: Cluster) -> None:
 
     For five seconds, primary and backup hear nothing from each other, but both can reach the view service. As long as
     the view stays the same, a Put must not be answered.
-
-    In the simulation, the messages for two more Puts are lost. The first must be answered when the link works again,
-    and the second when the backup has died. That part does not count for points.
     """
     service = await Service.start(cluster, 2)
     ck = await service.clerk("ck-1")
@@ -114,34 +111,6 @@ async def test_silent_backup(cluster: Cluster) -> None:
         wrong="a primary that takes a timeout for a confirmation, or that gives up a backup that is still in the view."
     ):
         await service.expect_no_answer_alone(ck, A_LONG_WHILE)
-    # `test_few_calls` and `test_put_after_backup_failure` give the points for this, but need a transfer.
-    if cluster.world == "sim" and cluster.parameters.get("timeouts", True):
-        await lose_forwards(service, ck)
-
-
-async def lose_forwards(service: Service, ck: Clerk) -> None:
-    """Check that pb-1 tries its backup again, with a timeout and with pauses, until it replies or leaves the view."""
-    cluster = service.cluster
-
-    def tap_both_ways(faults: Faults) -> None:
-        for name in service.servers:
-            cluster.tap(name, faults, sources=service.servers)
-
-    tap_both_ways(Faults(request_lost=1.0, silent=True))
-    put = cluster.spawn(ck.put("a", "2"))
-    await cluster.sleep(3 * PING_INTERVAL)
-    tap_both_ways(Faults())
-    with catches(hang="a primary that waits for its backup without a timeout."), about(rules="B12"):
-        await service.finish(put, 'Put("a", "2") by ck-1, after some messages between pb-1 and pb-2 were lost,')
-    tap_both_ways(Faults(request_lost=1.0))
-    put = cluster.spawn(ck.put("a", "3"))
-    with catches(wrong="a primary that tries its backup again without a pause."), about(rules="B6"):
-        await expect_pauses(cluster, [("pb-1", "pb-2"), ("pb-2", "pb-1")], "while these calls failed")
-    await cluster.kill("pb-2")
-    await service.until_view("pb-1", "")
-    with catches(hang="a primary that keeps calling a backup that is no longer in its view."):
-        await service.finish(put, 'Put("a", "3") by ck-1, after pb-2 had died and left the view,')
-    await service.check(ck, "a", "3")
 
 
 @graded(part="B+", points=0.5, within=40.0, rules="B7 B12", symptom="wrong")

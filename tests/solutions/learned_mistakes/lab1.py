@@ -40,16 +40,6 @@ ONE_AT_A_TIME = [
     ),
     Mistake(
         "",
-        "the backup does not pause when the primary refuses it the data",
-        "It keeps a primary busy that does not know the view yet.",
-        (
-            Edit(SERVER, "await self.host.sleep(PAUSE)\ncontinue", "continue"),
-            Edit(SERVER, "reply = Refused()", "reply = Refused()\nawait self.host.sleep(PAUSE)"),
-        ),
-        ("test_few_calls",),
-    ),
-    Mistake(
-        "",
         "a failed forward is repeated in whatever view is current",
         "A replaced primary gets the new backup's confirmation, and answers from the data that it has deleted.",
         (
@@ -67,27 +57,6 @@ ONE_AT_A_TIME = [
     ),
     Mistake(
         "",
-        "a confirmation counts although the view has changed",
-        "A replaced primary answers from the data that it has deleted.",
-        (Edit(SERVER, "return isinstance(reply, Done) and self.view is view", "return isinstance(reply, Done)"),),
-        ("test_replaced_while_requests_wait",),
-    ),
-    Mistake(
-        "",
-        "a primary takes any view in which it is primary",
-        "After a late reply to a Ping, it answers a Put without its backup.",
-        (
-            Edit(
-                SERVER,
-                "if view.viewnum > self.view.viewnum:",
-                "if view.viewnum > self.view.viewnum or (view != self.view and view.primary == self.host.name):",
-            ),
-            Edit(SERVER, "return self.announced == self.view.viewnum", "return self.announced >= self.view.viewnum"),
-        ),
-        ("test_late_replies_to_pings",),
-    ),
-    Mistake(
-        "",
         "the backup adds the transfer to its old data",
         "It keeps an Append that the primary has not executed, and the two then differ in the order.",
         (
@@ -102,52 +71,27 @@ ONE_AT_A_TIME = [
     ),
     Mistake(
         "",
-        "the backup confirms operations before it has the data",
-        "Data that is already on its way overwrites them.",
+        "the primary notes only the view of its last transfer, and no restarted backup is promoted",
+        "If the view service cannot see the restart, the backup takes over without a Put that the primary answers.",
         (
+            Edit(SERVER, "self.parts_sent += 1", "self.parts_sent = request.viewnum"),
             Edit(
                 SERVER,
                 "if view.backup != self.host.name or view.viewnum != request.viewnum or not self._is_working():",
-                "if view.backup != self.host.name or view.viewnum != request.viewnum:",
+                "if view.backup != self.host.name or not view.viewnum == request.viewnum == self.ready:",
+            ),
+            Edit(
+                "viewservice/views.py",
+                "waits_for_data = server.restarted and ping.me == self.view.backup and "
+                "ping.viewnum < self.view.viewnum",
+                "waits_for_data = server.restarted and ping.me == self.view.backup",
             ),
         ),
-        ("test_overtaken_transfer",),
-    ),
-    Mistake(
-        "",
-        "the backup stores data that it asked for in an older view",
-        "A late reply replaces the data of the current view.",
-        (Edit(SERVER, "if self.view is not view:", "if self.view is not view and isinstance(reply, Refused):"),),
-        ("test_overtaken_transfer",),
-    ),
-    Mistake(
-        "",
-        "a confirmation counts although the backup has fetched the data again",
-        "The restarted backup lacks a Put that the primary answers.",
-        (Edit(SERVER, "if self.parts_sent != parts_sent:", "if False:"),),
-        ("test_backup_restarts_in_its_view",),
+        ("test_late_confirmation",),
     ),
 ]
 
 STATES = [
-    Mistake(
-        "",
-        "the only transfer of a view begins before the acknowledgement",
-        "If the backup restarts before that, no new view begins, and it never gets the data again.",
-        (
-            Edit(
-                SERVER,
-                "self.enter(view)",
-                """
-                self.enter(view)
-                if self.state is State.CLAIMING and view.backup:
-                    self.state = State.SERVING
-                    self.host.spawn(self.lead(view))
-                """,
-            ),
-        ),
-        ("test_backup_restarts_in_its_view",),
-    ),
     Mistake(
         "",
         "a server keeps its store in each view, and operations travel between the parts of a transfer",
@@ -179,4 +123,31 @@ PULLING_BACKUP = [
     ),
 ]
 
-MISTAKES = {"lab1_one_at_a_time": ONE_AT_A_TIME, "lab1_pulling_backup": PULLING_BACKUP, "lab1_states": STATES}
+UNSEEN = [
+    Mistake(
+        "",
+        "a transfer names no life of the backup, and no restarted backup is promoted",
+        "If the view service cannot see the restart, the backup takes over with the data of an old transfer.",
+        (
+            Edit(
+                SERVER,
+                "if self._is_backup(request.viewnum) and request.ticket == self.ticket and self.store is None:",
+                "if self._is_backup(request.viewnum) and self.store is None:",
+            ),
+            Edit(
+                "viewservice/server.py",
+                "if self._alive(backup) and self.heard[backup].viewnum == self.view.viewnum:",
+                "if self._alive(backup) and self.heard[backup].viewnum == self.view.viewnum "
+                "and not self.backup_restarted:",
+            ),
+        ),
+        ("test_old_data_for_a_restarted_backup",),
+    ),
+]
+
+MISTAKES = {
+    "lab1_one_at_a_time": ONE_AT_A_TIME,
+    "lab1_pulling_backup": PULLING_BACKUP,
+    "lab1_states": STATES,
+    "lab1_unseen": UNSEEN,
+}

@@ -602,7 +602,7 @@ FORWARDING = [
                 """,
             ),
         ),
-        ("test_backup_executes_nothing_by_itself", "test_ping_confirms_no_get"),
+        ("test_backup_executes_nothing_by_itself", "test_clerk_finds_new_primary"),
     ),
     Mistake(
         "PB11",
@@ -710,7 +710,7 @@ FORWARDING = [
                 """,
             ),
         ),
-        ("test_mutual_forwarding", "test_silent_backup"),
+        ("test_mutual_forwarding", "test_primary_keeps_trying"),
     ),
 ]
 
@@ -866,7 +866,7 @@ TRANSFER = [
         "a primary that cannot reach its backup tries for ever, whatever the view",
         "It waits for a dead server, and all clerks wait for it.",
         (Edit(SERVER, "if self.replica.view != view:\n    return False", ""),),
-        ("test_put_after_backup_failure", "test_silent_backup"),
+        ("test_put_after_backup_failure", "test_primary_keeps_trying"),
     ),
     Mistake(
         "PB22",
@@ -1365,7 +1365,7 @@ LATE_AND_COSTLY = [
                 "",
             ),
         ),
-        ("test_few_calls", "test_silent_backup"),
+        ("test_few_calls", "test_primary_keeps_trying"),
     ),
     Mistake(
         "",
@@ -1399,7 +1399,7 @@ LATE_AND_COSTLY = [
                 """,
             ),
         ),
-        ("test_long_outage", "test_clerk_keeps_trying"),
+        ("test_long_outage",),
     ),
     Mistake(
         "",
@@ -1487,7 +1487,7 @@ CORNERS = [
                 """,
             ),
         ),
-        ("test_pings_that_hang", "test_sweep_of_a_get", "test_ping_confirms_no_get"),
+        ("test_pings_that_hang", "test_sweep_of_a_get"),
     ),
     Mistake(
         "",
