@@ -26,11 +26,6 @@ def is_correct(design, reason, *edits):
     return Removal(design, tuple(Edit(*edit) for edit in edits), still_correct=reason)
 
 
-def situation(stage, quote, name, *removals):
-    """Return a situation with these removals."""
-    return Situation(stage, quote, name, removals)
-
-
 # --- lines that several removals change ------------------------------------------------------------------------------
 
 FAILED_CALL = "pass  # The request may have been executed. The retry is harmless, because it has the same number."
@@ -57,7 +52,7 @@ NEW_FUTURE = "result: asyncio.Future[Value | Refused] = asyncio.Future()"
 # --- the view service ------------------------------------------------------------------------------------------------
 
 STAGE_2 = [
-    situation(
+    Situation(
         2,
         "C stops pinging, and a little later B does",
         "misses the death of an idle server",
@@ -86,7 +81,7 @@ STAGE_2 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         2,
         "No message reports either death",
         "acts only when a Ping arrives",
@@ -109,7 +104,7 @@ STAGE_2 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         2,
         "let A die just after that view has begun",
         "replaces a primary that has not acknowledged its view",
@@ -133,7 +128,7 @@ STAGE_2 = [
 NEEDLESS_VIEW = "A backup that restarts before its second Ping sends the same messages, so rule A8 allows the new view."
 
 STAGE_3 = [
-    situation(
+    Situation(
         3,
         "The reply is lost, so B sends `Ping(0)` again",
         "takes a repeated Ping(0) for a restart",
@@ -157,7 +152,7 @@ STAGE_3 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         3,
         "That must cause a new view",
         "ignores the restart of the backup",
@@ -170,7 +165,7 @@ STAGE_3 = [
             (VIEWS, "self.restarted.add(server)", "self.restarted |= {server} - {self.view.backup}"),
         ),
     ),
-    situation(
+    Situation(
         3,
         "sends `Ping(0)` once, and continues with higher numbers",
         "forgets a restart while the primary is cut off",
@@ -190,7 +185,7 @@ STAGE_3 = [
 # --- one server and its clerks ---------------------------------------------------------------------------------------
 
 STAGE_4 = [
-    situation(
+    Situation(
         4,
         "The view service must not declare this server dead",
         "waits for the reply to a lost Ping",
@@ -213,7 +208,7 @@ STAGE_4 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         4,
         "a Put that arrives meanwhile must be answered at once",
         "lets operations wait for a Ping",
@@ -246,7 +241,7 @@ STAGE_4 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         4,
         "no late reply may take the server back to an older view",
         "enters any view that differs from its own",
@@ -261,7 +256,7 @@ STAGE_4 = [
             (SERVER, "if view.viewnum > self.view.viewnum:", "if view != self.view:"),
         ),
     ),
-    situation(
+    Situation(
         4,
         "Later this primary is replaced",
         "keeps its primary after a failed call",
@@ -280,7 +275,7 @@ STAGE_4 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         4,
         "Decide how it finds out",
         "keeps its primary after a refusal",
@@ -303,7 +298,7 @@ STAGE_4 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         4,
         "it may not ask before each operation",
         "asks the view service before each operation",
@@ -321,14 +316,14 @@ STAGE_4 = [
 ]
 
 STAGE_5 = [
-    situation(
+    Situation(
         5,
         "Its first call fails, and its second is answered",
         "executes a retry again",
         fails(ONE_AT_A_TIME, "pbservice::test_at_most_once", (SERVER, IS_NEW, "if True:")),
         fails(STATES, "pbservice::test_at_most_once", (STORE, IS_NEW_WRITE, "return True")),
     ),
-    situation(
+    Situation(
         5,
         'it appends "x" again, on purpose',
         "recognises a duplicate by its text",
@@ -352,7 +347,7 @@ STAGE_5 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         5,
         'It restarts, and appends "x" a third time',
         "takes the number of a client from its name",
@@ -371,14 +366,14 @@ STAGE_5 = [
             (CLERK, "self.me = host.random.getrandbits(62)", "self.me = int.from_bytes(host.name.encode()[-7:])"),
         ),
     ),
-    situation(
+    Situation(
         5,
         "the request of the very first call reaches the server",
         "recognises only the newest request of a client",
         fails(ONE_AT_A_TIME, "pbservice::test_equal_appends", (SERVER, IS_NEW, IS_NEW.replace(">", "!="))),
         fails(STATES, "pbservice::test_equal_appends", (STORE, IS_NEW_WRITE, IS_NEW_WRITE.replace(">", "!="))),
     ),
-    situation(
+    Situation(
         5,
         "Seconds later",
         "forgets a client after three seconds",
@@ -417,7 +412,7 @@ STAGE_5 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         5,
         "the same text four times from the same name",
         "remembers only the newest life of a clerk",
@@ -463,7 +458,7 @@ STAGE_5 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         5,
         "a late Put must not overwrite a newer value",
         "executes a repeated Put again",
@@ -483,7 +478,7 @@ STAGE_5 = [
 # --- the backup ------------------------------------------------------------------------------------------------------
 
 STAGE_6 = [
-    situation(
+    Situation(
         6,
         'the backup has executed "a"',
         "goes on with the next operation after a failed forward",
@@ -498,7 +493,7 @@ STAGE_6 = [
             (SERVER, "await self.host.sleep(PAUSE)", "await self.host.sleep(PAUSE)\nbreak"),
         ),
     ),
-    situation(
+    Situation(
         6,
         "or will do so later",
         "obeys a message that arrives after its retry",
@@ -511,7 +506,7 @@ STAGE_6 = [
             (SERVER, "if request.life < log.life or request.have < log.confirmed:", "if request.life < log.life:"),
         ),
     ),
-    situation(
+    Situation(
         6,
         "or never will",
         "takes a failed call for a confirmation",
@@ -537,7 +532,7 @@ STAGE_6 = [
             (SERVER, "log.confirm(request.have)", ""),
         ),
     ),
-    situation(
+    Situation(
         6,
         "Calls that are under way together can arrive in either order",
         "forwards several operations at once",
@@ -561,7 +556,7 @@ STAGE_6 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         6,
         "a clerk retries at the former backup",
         "fills the duplicate table only at the primary",
@@ -584,7 +579,7 @@ STAGE_6 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         6,
         "Whatever a clerk has read before",
         "lets a Get overtake the confirmation of a write that it sees",
@@ -614,7 +609,7 @@ STAGE_6 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         6,
         "everything may have changed",
         "keeps calling a backup that has left the view",
@@ -633,7 +628,7 @@ STAGE_6 = [
         ),
         fails(UNSEEN, "pbservice::test_primary_keeps_trying", (SERVER, "while self.view == view:", "while True:")),
     ),
-    situation(
+    Situation(
         6,
         "Calls to the backup need pauses",
         "calls the other server again without a pause",
@@ -648,7 +643,7 @@ STAGE_6 = [
             (SERVER, "except CallFailed:\n    return False", "except CallFailed:\n    return True"),
         ),
     ),
-    situation(
+    Situation(
         6,
         "and a timeout (rule B12)",
         "waits for the other server without a timeout",
@@ -666,7 +661,7 @@ STAGE_6 = [
 ]
 
 STAGE_7 = [
-    situation(
+    Situation(
         7,
         "A is still waiting for its dead backup B to confirm an Append",
         "executes the waiting Append without the new backup",
@@ -691,7 +686,7 @@ STAGE_7 = [
             (SERVER, "return self.view == view", "return self.view.primary == self.host.name and self.store is store"),
         ),
     ),
-    situation(
+    Situation(
         7,
         "A and C hear of view 5 at different moments, in either order",
         "gives up the transfer after a refusal",
@@ -720,7 +715,7 @@ STAGE_7 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         7,
         "C was primary once",
         "takes its old data for the transfer",
@@ -753,7 +748,7 @@ STAGE_7 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         7,
         "may still hold old values",
         "adds the transfer to its old data",
@@ -778,7 +773,7 @@ STAGE_7 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         7,
         "Clerks keep appending",
         "answers operations while older data is on its way",
@@ -813,7 +808,7 @@ STAGE_7 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         7,
         "any message between A and C may be lost",
         "gives up the transfer after a failed call",
@@ -824,7 +819,7 @@ STAGE_7 = [
             (SERVER, STEP_FAILS, STEP_FAILS.replace("pass", "if isinstance(step, Copy):\n        return False")),
         ),
     ),
-    situation(
+    Situation(
         7,
         "C must have each answered Append, exactly once",
         "leaves the duplicate table out of the transfer",
@@ -837,7 +832,7 @@ STAGE_7 = [
             PULLING, "pbservice::test_duplicates_move_with_data", (STORE, "yield CopiedClient(client, number)", "pass")
         ),
     ),
-    situation(
+    Situation(
         7,
         "who begins it",
         "begins the transfer only with the next operation",
@@ -861,7 +856,7 @@ STAGE_7 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         7,
         "how each side knows that it is over",
         "takes the first part of the transfer for all of it",
@@ -881,7 +876,7 @@ STAGE_7 = [
             (SERVER, "self.has_data |= isinstance(entry, CopyEnds)", "self.has_data = True"),
         ),
     ),
-    situation(
+    Situation(
         7,
         "A primary may have been replaced without knowing it",
         "goes on after a wait although it is no longer primary",
@@ -894,7 +889,7 @@ STAGE_7 = [
             STATES, "pbservice::test_replaced_while_requests_wait", (SERVER, "return self.view is view", "return True")
         ),
     ),
-    situation(
+    Situation(
         7,
         "The reply to a Ping may be older than your view",
         "takes any view in which it is primary",
@@ -919,7 +914,7 @@ STAGE_7 = [
 # --- restarts and late messages --------------------------------------------------------------------------------------
 
 STAGE_8 = [
-    situation(
+    Situation(
         8,
         "A is primary and empty, just like the first primary of a new service",
         "serves as primary without the data",
@@ -938,7 +933,7 @@ STAGE_8 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         8,
         "clerks and B keep calling it",
         "gives its backup an empty transfer",
@@ -957,7 +952,7 @@ STAGE_8 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         8,
         "No value may be lost as long as B has it",
         "hides the restart from the view service after its first Ping",
@@ -968,7 +963,7 @@ STAGE_8 = [
             (SERVER, "if self.state in (State.NEW, State.LOST):", "if self.state is State.NEW:"),
         ),
     ),
-    situation(
+    Situation(
         8,
         "B restarts after its transfer",
         "sends the data only once in each view",
@@ -994,7 +989,7 @@ STAGE_8 = [
             (SERVER, "if isinstance(reply, Empty):", "if isinstance(reply, Empty) and self.sent_in != view.viewnum:"),
         ),
     ),
-    situation(
+    Situation(
         8,
         "Servers that wait for each other must pause between their calls",
         "asks again without a pause after a refusal",
@@ -1010,7 +1005,7 @@ STAGE_8 = [
             (SERVER, STEP_FAILS, "except CallFailed:\n    await self.host.sleep(PAUSE)"),
         ),
     ),
-    situation(
+    Situation(
         8,
         "If no server has the data any more, no clerk may get an answer",
         "answers before the view service could notice its restart",
@@ -1036,7 +1031,7 @@ STAGE_8 = [
 ]
 
 STAGE_9 = [
-    situation(
+    Situation(
         9,
         "A message of view 4 arrives in view 6",
         "stores data from an older view",
@@ -1055,7 +1050,7 @@ STAGE_9 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         9,
         "The backup gets the second one, and confirms a Put",
         "stores a transfer although it has the data",
@@ -1070,7 +1065,7 @@ STAGE_9 = [
             (SERVER, IS_OLD_STEP, f"{IS_OLD_STEP}\n    if isinstance(step, Copy):\n        self.store.add(step.part)"),
         ),
     ),
-    situation(
+    Situation(
         9,
         "the backup restarts before the first message arrives",
         "trusts data that was sent before the restart",
@@ -1089,7 +1084,7 @@ STAGE_9 = [
             ),
         ),
     ),
-    situation(
+    Situation(
         9,
         "Only then does its confirmation reach the primary",
         "accepts a confirmation from before the restart",

@@ -20,10 +20,6 @@ batches = partial(removal, "lab2_leader_of_batches")
 unseen = partial(removal, "lab2_unseen")
 
 
-def situation(stage, quote, name, *removals):
-    return Situation(stage, quote, name, removals)
-
-
 def before(edit, line, new):
     """Return an edit that inserts code before a line."""
     return edit(line, f"{new}\n{line}")
@@ -54,14 +50,14 @@ UNSEEN_HAS_A_MAJORITY = "if 2 * len(yes) > len(self.peers):"
 UNSEEN_ANNOUNCES = "if (await self._call(peer, Learn(self._dones, batch))).ok:"
 
 STAGE_1 = [
-    situation(
+    Situation(
         1,
         "proposes in twenty instances at once",
         "one agreement at a time",
         textbook(*ONE_AT_A_TIME, caught_by="paxos::test_many_agreements_at_once"),
         batches(*ONE_AT_A_TIME, caught_by="paxos::test_many_agreements_at_once"),
     ),
-    situation(
+    Situation(
         1,
         "One of the others is dead",
         "a phase needs the reply of each peer",
@@ -75,7 +71,7 @@ STAGE_1 = [
             caught_by="paxos::test_dead_minority",
         ),
     ),
-    situation(
+    Situation(
         1,
         "must learn them when it is back",
         "a decision is announced once",
@@ -88,7 +84,7 @@ STAGE_1 = [
             caught_by="paxos::test_any_majority",
         ),
     ),
-    situation(
+    Situation(
         1,
         "cut off for a few seconds",
         "an announcement is given up after a second",
@@ -105,7 +101,7 @@ STAGE_1 = [
             caught_by="paxos::test_any_majority",
         ),
     ),
-    situation(
+    Situation(
         1,
         "who waits for whom",
         "a decision is announced only when all peers know the one before",
@@ -144,7 +140,7 @@ STAGE_1 = [
 UNSEEN_BALLOT = "ballot = instance.seen = (max(instance.seen, instance.promised) // size + 1) * size + self._me"
 
 STAGE_2 = [
-    situation(
+    Situation(
         2,
         "They cannot ask each other for a number",
         "two peers use the same ballot",
@@ -160,7 +156,7 @@ STAGE_2 = [
             caught_by="paxos::test_rivals",
         ),
     ),
-    situation(
+    Situation(
         2,
         "one of them gets it twice, with different values",
         "a second Start runs a proposer with the same ballots",
@@ -193,7 +189,7 @@ STAGE_2 = [
             still_correct="Both loops take their ballots from one counter of the instance, so they never share one.",
         ),
     ),
-    situation(
+    Situation(
         2,
         "X's Prepare spoils Y's Accept",
         "a refused proposer gives up",
@@ -206,7 +202,7 @@ STAGE_2 = [
             caught_by="paxos::test_proposers_die",
         ),
     ),
-    situation(
+    Situation(
         2,
         "on a quick network as well as on a slow one",
         "a refused proposer does not pause long enough",
@@ -252,7 +248,7 @@ def unseen_reuses_its_queue(key):
 UNSEEN_GIVES_UP = "if vote.promised > request.ballot or 2 * (len(yes) + missing) <= len(self.peers):"
 
 STAGE_3 = [
-    situation(
+    Situation(
         3,
         "Two of five peers are paused",
         "a phase waits for each reply or timeout",
@@ -270,7 +266,7 @@ STAGE_3 = [
             caught_by="paxos::test_hanging_minority",
         ),
     ),
-    situation(
+    Situation(
         3,
         "they neither reply nor make a call fail",
         "calls have no timeout",
@@ -283,7 +279,7 @@ STAGE_3 = [
             caught_by="paxos::test_peer_that_hears_no_answer",
         ),
     ),
-    situation(
+    Situation(
         3,
         "A third refuses your ballot",
         "a refusal does not end the phase",
@@ -299,7 +295,7 @@ STAGE_3 = [
             caught_by="paxos::test_hanging_minority",
         ),
     ),
-    situation(
+    Situation(
         3,
         "answer all your old requests",
         "a late promise counts for the next ballot",
@@ -309,7 +305,7 @@ STAGE_3 = [
             caught_by="paxos::test_late_promise",
         ),
     ),
-    situation(
+    Situation(
         3,
         "of another ballot",
         "a late vote counts for the next ballot",
@@ -318,7 +314,7 @@ STAGE_3 = [
             *unseen_reuses_its_queue("isinstance(request, Accept) or request.ballot"), caught_by="paxos::test_late_vote"
         ),
     ),
-    situation(
+    Situation(
         3,
         "while you are in another phase",
         "both phases of a ballot share their replies",
@@ -343,7 +339,7 @@ STAGE_3 = [
 # --- stage 4 ---------------------------------------------------------------------------------------------------------
 
 STAGE_4 = [
-    situation(
+    Situation(
         4,
         "Y must still find out that Z is done",
         "a request counts only for the Done value of its sender",
@@ -366,14 +362,14 @@ STAGE_4 = [
             caught_by="paxos::test_done_goes_both_ways",
         ),
     ),
-    situation(
+    Situation(
         4,
         "Only X ever proposes",
         "the Done values in replies are ignored",
         textbook(paxos("self._merge_done(reply.done)", ""), caught_by="paxos::test_done_goes_both_ways"),
         unseen(paxos("self._merge(vote.dones)", ""), caught_by="paxos::test_done_goes_both_ways"),
     ),
-    situation(
+    Situation(
         4,
         "Now the promises arrive",
         "a proposer goes on in a forgotten instance",
@@ -390,7 +386,7 @@ STAGE_4 = [
             caught_by="paxos::test_forgotten_proposal_ends",
         ),
     ),
-    situation(
+    Situation(
         4,
         "old copies of an Accept",
         "a late request opens a forgotten instance again",
@@ -406,7 +402,7 @@ STAGE_4 = [
             caught_by="paxos::test_late_messages_are_forgotten",
         ),
     ),
-    situation(
+    Situation(
         4,
         "and of an announcement",
         "a late announcement is stored",
@@ -428,7 +424,7 @@ STAGE_4 = [
             caught_by="paxos::test_late_messages_are_forgotten",
         ),
     ),
-    situation(
+    Situation(
         4,
         "lower `Min`",
         "a late Prepare lowers the Done value of its sender",
@@ -450,7 +446,7 @@ STAGE_4 = [
             caught_by="paxos::test_done_never_goes_back",
         ),
     ),
-    situation(
+    Situation(
         4,
         "or get another value decided",
         "an acceptor says yes in a forgotten instance, and stores nothing",
@@ -482,7 +478,7 @@ TEXTBOOK_IS_MINE = "if self._waiting and self._waiting[0].entry == entry:"
 TEXTBOOK_PROPOSES = "self.paxos.start(self._next_seq, encode(self._waiting[0].entry))"
 
 STAGE_5 = [
-    situation(
+    Situation(
         5,
         "Whose was it?",
         "a replica recognises its operation by the text",
@@ -499,7 +495,7 @@ STAGE_5 = [
             caught_by="paxosrsm::test_equal_operations",
         ),
     ),
-    situation(
+    Situation(
         5,
         "has begun instance 5 and is cut off for good",
         "a replica proposes after Max, and fills no holes",
@@ -522,7 +518,7 @@ STAGE_5 = [
             caught_by="paxosrsm::test_holes_are_filled",
         ),
     ),
-    situation(
+    Situation(
         5,
         "gets ten operations at once",
         "a replica remembers only one waiting operation",
@@ -537,7 +533,7 @@ STAGE_5 = [
             caught_by="paxosrsm::test_many_at_all_replicas",
         ),
     ),
-    situation(
+    Situation(
         5,
         "after it has missed instances 0 to 3",
         "a replica skips the decisions that it has missed",
@@ -560,7 +556,7 @@ STAGE_5 = [
             caught_by="paxosrsm::test_submits_during_catch_up",
         ),
     ),
-    situation(
+    Situation(
         5,
         "Each caller must get the result of its own operation",
         "a replica takes the decision of its instance for its own operation",
@@ -577,7 +573,7 @@ STAGE_5 = [
             caught_by="paxosrsm::test_many_at_all_replicas",
         ),
     ),
-    situation(
+    Situation(
         5,
         "which is applied exactly once",
         "nothing keeps an operation from being applied in two instances",
@@ -624,7 +620,7 @@ IS_NEW = "if op.number > self.newest.get(op.client, 0):"
 UNSEEN_IS_NEW = "if op.number > self.executed.get(op.client, 0):"
 
 STAGE_7 = [
-    situation(
+    Situation(
         7,
         "The clerk turns to kv-1",
         "a clerk stays with its server",
@@ -634,14 +630,14 @@ STAGE_7 = [
         ),
         unseen(clerk("self.servers.rotate(-1)", ""), caught_by="kvpaxos::test_clerk_asks_others"),
     ),
-    situation(
+    Situation(
         7,
         "be answered within the time limit of stage 5",
         "a clerk keeps the timeout of stage 6",
         textbook(clerk("TIMEOUT: Final = 1.0", "TIMEOUT: Final = 60.0"), caught_by="kvpaxos::test_clerk_asks_others"),
         batches(clerk("TIMEOUT: Final = 1.5", "TIMEOUT: Final = 60.0"), caught_by="kvpaxos::test_clerk_asks_others"),
     ),
-    situation(
+    Situation(
         7,
         "Each Append must take effect once",
         "a server looks for duplicates only when a request arrives",
@@ -666,7 +662,7 @@ STAGE_7 = [
             caught_by="kvpaxos::test_two_servers_propose_one_operation",
         ),
     ),
-    situation(
+    Situation(
         7,
         "and appends again. Then kv-0 comes back",
         "only the last request of a client counts as a duplicate",
@@ -679,7 +675,7 @@ STAGE_7 = [
             caught_by="kvpaxos::test_two_servers_propose_one_operation",
         ),
     ),
-    situation(
+    Situation(
         7,
         "on every server",
         "a server records only the requests that it has answered itself",
@@ -708,7 +704,7 @@ STAGE_7 = [
 # --- stage 8 ---------------------------------------------------------------------------------------------------------
 
 STAGE_8 = [
-    situation(
+    Situation(
         8,
         "it does not even know that they exist",
         "an idle replica looks for no missed decisions",
@@ -718,7 +714,7 @@ STAGE_8 = [
             caught_by="paxosrsm::test_catches_up_from_whoever_knows",
         ),
     ),
-    situation(
+    Situation(
         8,
         "It must still apply all three hundred",
         "a replica pauses for 0.1 s before each instance that it has missed",
@@ -736,7 +732,7 @@ STAGE_8 = [
             caught_by="paxosrsm::test_lagging_replica_catches_up",
         ),
     ),
-    situation(
+    Situation(
         8,
         "all clerks use one server",
         "a replica calls Done only after an operation of its own",
@@ -755,14 +751,14 @@ STAGE_8 = [
             caught_by="kvpaxos::test_lagging_server_catches_up",
         ),
     ),
-    situation(
+    Situation(
         8,
         "All three must free their logs",
         "a replica never calls Done",
         unseen(rsm("self.paxos.done(self._next)", ""), caught_by="paxosrsm::test_memory"),
         batches(rsm("self.paxos.done(self.next - 1)", ""), caught_by="paxosrsm::test_memory"),
     ),
-    situation(
+    Situation(
         8,
         "nothing in its memory may grow with the number of operations",
         "the results of finished requests stay in memory",
@@ -785,7 +781,7 @@ STAGE_8 = [
 # --- stage 9 ---------------------------------------------------------------------------------------------------------
 
 STAGE_9 = [
-    situation(
+    Situation(
         9,
         "must not use one again",
         "a restarted peer proposes",
@@ -801,7 +797,7 @@ STAGE_9 = [
             caught_by="paxos::test_number_of_a_former_life",
         ),
     ),
-    situation(
+    Situation(
         9,
         "X's reply is the first to reach it, every time",
         "the refusal of a restarted peer ends the phase",
@@ -814,7 +810,7 @@ STAGE_9 = [
             caught_by="paxos::test_restarted_peer_replies_first",
         ),
     ),
-    situation(
+    Situation(
         9,
         "must decide as if X were dead",
         "a restarted peer votes",
@@ -827,7 +823,7 @@ STAGE_9 = [
             caught_by="paxos::test_peer_that_lost_its_memory",
         ),
     ),
-    situation(
+    Situation(
         9,
         "what a restarted server still does",
         "a restarted replica skips forgotten instances",
@@ -849,7 +845,7 @@ STAGE_9 = [
             caught_by="paxosrsm::test_lost_memory",
         ),
     ),
-    situation(
+    Situation(
         9,
         "in each of your three layers",
         "a clerk stays with a restarted server",

@@ -21,12 +21,12 @@ class Removal(NamedTuple):
         return Mistake("", self.design, "", self.edits, ())
 
 
-class Situation(NamedTuple):
+class Situation:
     """One case that an assignment poses under "The problem"."""
 
-    stage: int
-    quote: str
-    """A few words of the assignment that identify the case."""
-    name: str
-    """What a solution does if it skips the case."""
-    removals: tuple[Removal, ...]
+    def __init__(self, stage, quote, name, *removals):
+        """`quote` has a few words of the assignment. `name` says what a solution does if it skips the case."""
+        self.stage = stage
+        self.quote = quote
+        self.name = name
+        self.removals = removals
