@@ -97,7 +97,7 @@ async def test_dead_majority(cluster: Cluster) -> None:
     cluster.cancel(put, get)
 
 
-@graded(part="B+", points=1.25, within=60.0, rules="B9 A8", symptom="wrong")
+@graded(part="B+", points=1.5, within=60.0, rules="B9 A8", symptom="wrong")
 async def test_two_halves_answer_nothing(cluster: Cluster) -> None:
     """Half of the servers are no majority.
 
@@ -146,7 +146,7 @@ async def test_clerk_asks_others(cluster: Cluster) -> None:
         await service.check(await service.clerk(f"ck-at-{number}", number), "a", "222", "both clerks have read that")
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B10 A8 A13")
+@graded(part="B+", points=0.25, within=90.0, rules="B10 A8 A13")
 async def test_any_server_may_hang(cluster: Cluster) -> None:
     """Whichever server hangs, each of the others answers.
 

@@ -134,7 +134,7 @@ async def test_nothing_to_agree_on(cluster: Cluster) -> None:
             await peers.status(name, seq)
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A15 A5")
+@graded(part="A+", points=0.25, within=60.0, rules="A15 A5")
 async def test_calls_while_cut_off(cluster: Cluster) -> None:
     """A proposer that reaches nobody pauses before it retries.
 
@@ -347,7 +347,7 @@ async def time_out(cluster: Cluster, requests: Trap) -> None:
             request.hang_up()
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A6 A12", symptom="wrong")
+@graded(part="A+", points=0.25, within=90.0, rules="A6 A12", symptom="wrong")
 async def test_late_messages_are_forgotten(cluster: Cluster) -> None:
     """A late message does not bring a forgotten instance back.
 
@@ -542,7 +542,7 @@ async def test_proposer_sleeps(cluster: Cluster) -> None:
         await peers.until_decided(seq)
 
 
-@graded(part="A+", points=1, within=90.0, rules="A8")
+@graded(part="A+", points=2, within=90.0, rules="A8")
 async def test_dead_minority(cluster: Cluster) -> None:
     """Four or five peers can decide while three are alive, but not with two.
 
@@ -813,7 +813,7 @@ async def test_beside_a_busy_proposer(cluster: Cluster) -> None:
     await busy
 
 
-@graded(part="A+", points=0.5, within=150.0, rules="A5 A9")
+@graded(part="A+", points=0.25, within=150.0, rules="A5 A9")
 async def test_peer_that_hears_no_answer(cluster: Cluster) -> None:
     """A peer that gets no replies does not stop the others, and they do not give it up.
 

@@ -105,7 +105,7 @@ async def accept_after_restart(peers: Peers, restarts: int) -> None:
     await peers.until_decided(0, among=[peers.names[0], peers.names[4]])
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="B6 A8", symptom="hang")
+@graded(part="A+", points=0.25, within=90.0, rules="B6 A8", symptom="hang")
 async def test_restarted_peer_replies_first(cluster: Cluster) -> None:
     """A peer that restarted does not stop the others, even if it always replies first.
 
