@@ -23,13 +23,20 @@ class CodeVersions:
         self._versions: dict[tuple[Suite, Path], str] = {}
 
     def of(self, test: GradedItem) -> str:
-        """Return a hash of the service's code, of the test's file, and of the handout's release."""
+        """Return a hash of the service's code, of the test and its helpers, and of the handout's release."""
         key = test.suite, test.file
         if key not in self._versions:
-            tests = helper_imports.needed_by([test.file], [test.file.parent]) if test.is_own() else [test.file]
             sources = self.sources_of(test.suite).values()
-            self._versions[key] = self._hash([*sources, *tests, root() / HANDOUT_CHECKSUMS])
+            self._versions[key] = self._hash([*sources, *self._files_of(test), root() / HANDOUT_CHECKSUMS])
         return self._versions[key]
+
+    def _files_of(self, test: GradedItem) -> Iterable[Path]:
+        """Return the test's file and its helpers. For a lab's tests, it would take too long to follow the imports."""
+        if test.is_own():
+            return helper_imports.needed_by([test.file], [test.file.parent])
+        folders = [lab.folder for lab in self._course.used_labs(test.suite.package)]
+        modules = sorted(file for folder in folders for file in folder.glob("*.py"))
+        return [test.file, *(file for file in modules if not file.name.startswith("test_"))]
 
     def sources_of(self, suite: Suite) -> dict[Path, Path]:
         """Return the user's sources by their names in the lab, without the folders of the services that use this one.

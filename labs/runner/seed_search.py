@@ -15,7 +15,6 @@ from typing import Final
 from labs.catalogue.discovery import warn_once
 from labs.catalogue.graded_item import GradedItem
 from labs.catalogue.order import quick_first
-from labs.cluster.episodes import EpisodeCounts
 from labs.cluster.outcome import Outcome
 from labs.runner import disk_check
 from labs.runner.built_programs import simulated_program
@@ -71,7 +70,6 @@ class SeedSearch:
         self._code = [options.submission] if options.submission else []
         self._code += [Path(program.folder) for program in self._go.values() if program]
         self._first = options.seeds_from()[0]
-        self.tallies: defaultdict[str, EpisodeCounts] = defaultdict(EpisodeCounts)
         self._seconds = dict.fromkeys(self.items, 0.0)
         """The real time of each test's runs so far."""
         self.passed: defaultdict[str, list[int]] = defaultdict(list)
@@ -91,7 +89,6 @@ class SeedSearch:
                 for job, outcome in workers.run_jobs(self._jobs()):
                     disk_check.check_files(None, self._code)
                     test = f"{job.file}::{job.test}"
-                    self.tallies[test] += outcome.tally
                     self._seconds[test] += outcome.real_seconds
                     if outcome.status != "passed":
                         self.failed = self.items[test], outcome

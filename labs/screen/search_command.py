@@ -12,10 +12,11 @@ from rich.console import Console
 from rich.text import Text
 
 from labs.machine import blame
+from labs.runner import repeat_commands
 from labs.runner.options import TestOptions
 from labs.runner.seed_search import SeedSearch
 from labs.scoring.results import Failure
-from labs.screen import points_summary, run_command
+from labs.screen import run_command
 from labs.screen.animation import animated
 from labs.screen.next_steps import NextSteps
 from labs.support import awake_clock
@@ -56,6 +57,9 @@ def search(options: TestOptions, seconds: float, simplify: Callable[..., Failure
     status = run_command.run(again, partial(simplify, deadline=deadline))
     if status == EXIT_PASSED:
         console.print(f"The failure did not repeat. In the search, it was this:\n{outcome.message}", markup=False)
+    elif item.is_generated and awake_clock.now() >= deadline:
+        console.print("The time is over. To shrink this program without a time limit:")
+        console.print(f"shrink  {repeat_commands.replay(item, options, 'sim', outcome.seed)}", markup=False)
     return status or EXIT_FAILED
 
 
@@ -92,16 +96,10 @@ def _summary(search: SeedSearch) -> str:
     passed = _passed_runs(search)
     if search.failed:
         return f"{passed}, and then one failed."
-    tallies = search.tallies.values()
-    sweeps = points_summary.sweeps(
-        ran=sum(len(tally.ran) for tally in tallies),
-        missed=sum(len(tally.missed) for tally in tallies),
-        known=sum(tally.known for tally in tallies),
-    )
     left = sum(not search.record.passed_seeds(item).ranges for item in search.items.values())
     not_run = f"{left} of the {pluralize(len(search.items), 'test')} did not run." if left else ""
     goes_on = "Until you change your code, the next search continues from here." if search.record.is_saved else ""
-    return "\n".join(line for line in (f"{passed}.", sweeps, not_run, goes_on) if line)
+    return "\n".join(line for line in (f"{passed}.", not_run, goes_on) if line)
 
 
 def _passed_runs(search: SeedSearch) -> str:

@@ -2,6 +2,7 @@
 
 import json
 import re
+import shlex
 
 import pytest
 
@@ -87,13 +88,16 @@ def test_a_search_shrinks_a_program_that_replays_in_both_worlds_without_its_gene
 
 
 @pytest.mark.slow
-def test_shrinking_ends_with_the_time_of_the_search_and_the_next_run_continues_it(example, tmp_path):
+def test_shrinking_ends_with_the_time_of_the_search_and_a_command_completes_it(example, tmp_path):
     file, wrong = example
     longer = f"{SHRUNK}/wait:1/increment:2"
     file.write_text(file.read_text().replace(".play()", f'.play(cluster.episode or "{longer}")'))
     words = "test", f"{file}::test_generated", *wrong, "--world", "sim", "-n", 1
-    assert replay_of(lab(*words, "--for", "0.001s", status=1))[-1] == longer
-    assert replay_of(lab(*words, status=1))[-1] == SHRUNK
+    done = lab(*words, "--for", "0.001s", "--out", tmp_path / "run", status=1)
+    assert replay_of(done)[-1] == longer
+    label, _, *command = shlex.split(done.stdout.splitlines()[-1])
+    assert label == "shrink"
+    assert replay_of(lab(*command, status=1))[-1] == SHRUNK
 
 
 @pytest.mark.slow

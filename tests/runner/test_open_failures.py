@@ -340,3 +340,10 @@ class Debugging(RuleBasedStateMachine):
 def test_code_that_still_fails_never_counts_as_fixed(effort):
     size = settings(max_examples=20 * effort, stateful_step_count=30, phases=[Phase.generate])
     run_state_machine_as_test(Debugging, settings=size)
+
+
+@pytest.mark.parametrize(("name", "counts"), [("pbservice_recovery.py", True), ("test_pbservice_data.py", False)])
+def test_the_version_covers_the_helpers_of_a_lab_but_no_other_tests(monkeypatch, name, counts):
+    before, read_bytes = CodeVersions(COURSE, None).of(SWEEP), Path.read_bytes
+    monkeypatch.setattr(Path, "read_bytes", lambda file: b"edited" if file.name == name else read_bytes(file))
+    assert (CodeVersions(COURSE, None).of(SWEEP) != before) == counts

@@ -44,10 +44,14 @@ def test_a_correct_solution_passes_the_first_episodes_in_both_worlds(counter_swe
     assert len(list((tmp_path / "run").rglob("trace.jsonl"))) == 1
 
 
-@pytest.mark.parametrize("more", [("--seeds", 2), ("--for", "3s")])
-@pytest.mark.sampled
-def test_more_seeds_run_the_rest(counter_sweep, more):
-    assert "tried all their 10 faults." in lab("test", counter_sweep, "--world", "sim", *more).stdout
+def test_more_seeds_run_the_rest(counter_sweep):
+    assert "tried all their 10 faults." in lab("test", counter_sweep, "--world", "sim", "--seeds", 2).stdout
+
+
+def test_a_search_goes_on_with_the_next_episodes(counter_sweep):
+    words = "test", counter_sweep, "--world", "sim", "-n", 1
+    lab(*words, "--seed", 1, status=0)
+    assert "1 run of graded tests (seeds up to 2) passed" in lab(*words, "--for", "0.001s", status=0).stdout
 
 
 @pytest.mark.parametrize(("world", "other"), [("sim", "process"), ("process", "sim")])
