@@ -76,7 +76,7 @@ CASES = {
         "lab3_unseen",
         Edit(SERVER, 'return Shard(shard, "gone", since, 0)', 'return Shard(shard, "gone", since, int(since > 2))'),
         f"{GROUPS}/move:0:next:0.3",
-        "data of its own shards only",
+        "gone but with keys 0",
     ),
 }
 

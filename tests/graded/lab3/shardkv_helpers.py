@@ -898,6 +898,8 @@ def told(said: Reports) -> str:
         for state in ("serving", "arriving", "leaving"):
             found = [str(shard.shard) for shard in shards.shards if shard.state == state]
             parts += [f"{state} {' '.join(found)}"] if found else []
+        if kept := [str(shard.shard) for shard in shards.shards if shard.state == "gone" and shard.keys]:
+            parts.append(f"gone but with keys {' '.join(kept)}")
         who.setdefault(f"in configuration {shards.num}, {', '.join(parts) or 'nothing'}", []).append(name)
     return "; ".join(f"{' '.join(names)}: {what}" for what, names in who.items()) or "no server answers"
 
