@@ -1,8 +1,9 @@
-"""`python -m tests.solutions.unseen`: count how many mistakes of `unseen_mistakes` lose points in one sandboxed run.
+"""Count how many mistakes of `unseen_mistakes` lose points in one sandboxed run, and how many in the tests of 2015.
 
-Each mistake runs against its own suite, and then against the later suites of its lab, until a test fails. A set of 24
-takes about half an hour. Mistakes on which a test was tuned do not run, and count as missed. With `--original`
-they do run, because the tests of 2015 are never tuned.
+.venv/bin/python -m tests.solutions.unseen --set sixth --search
+
+Each mistake runs against its own suite, and then against the later suites of its lab, until a test fails. The tests of
+2015 come first. A mistake on which an added test was tuned gets only those, and no search.
 
 With `--search`, it also counts the mistakes that `lab test LAB --world sim --for 2m` finds.
 """
@@ -11,6 +12,7 @@ import argparse
 import json
 import subprocess
 import sys
+from collections import defaultdict
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -49,11 +51,14 @@ def failed_test(submission, *words):
     return None
 
 
-def first_failure(own, submission, original, suspect):
-    """Return a test of the suite `own` or a later one that takes points, or None. The test `suspect` runs first."""
+def first_failure(own, submission, original, suspect=None):
+    """Return a test of the suite `own` or a later one that takes points, or None. The test `suspect` runs first.
+
+    `original` chooses between the tests of 2015 and the added ones.
+    """
     course = inherited_course()
     suites = [suite.name for suite in course.known[own.lab].suites]
-    tests = select(course, suites[suites.index(own.name) :], original=original)
+    tests = [test for test in select(course, suites[suites.index(own.name) :]) if test.grade.is_original == original]
     options = ["--sandbox", "-x", "--no-trace", *(["--reference", "lab2"] if own.lab == "lab3" else [])]
     batches = [[test.key for test in tests if test.key == suspect]]
     batches += [[test.key for test in tests if test.suite.name == suite and test.key != suspect] for suite in suites]
@@ -63,31 +68,41 @@ def first_failure(own, submission, original, suspect):
     return None
 
 
+def measure(solution, mistake, options):
+    """Return the test that has failed in each measurement, or None."""
+    (suite,) = inherited_course().find_suites(mistake.suite)
+    is_untuned = mistake.name not in TUNED_ON
+    with TemporaryDirectory() as folder:
+        submission = write_submission(solution, mistake, Path(folder))
+        failures = {"the tests of 2015": first_failure(suite, submission, original=True)}
+        found = None
+        if options.search:
+            found = failed_test(submission, suite.lab, "--world", "sim", "--for", "2m") if is_untuned else None
+            failures["the search"] = found
+        if not options.original:
+            failures["all tests"] = failures["the tests of 2015"]
+            if is_untuned and not failures["all tests"]:
+                failures["all tests"] = first_failure(suite, submission, original=False, suspect=found)
+    return failures
+
+
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("--original", action="store_true", help="only the tests of 2015")
     parser.add_argument("--set", choices=SETS, help="only this set of mistakes")
-    parser.add_argument("--search", action="store_true", help="first search for two minutes in the simulation")
+    parser.add_argument("--search", action="store_true", help="also search for two minutes in the simulation")
     options = parser.parse_args()
     mistakes = mistakes_of([options.set] if options.set else SETS)
-    noticed = searched = 0
+    noticed = defaultdict(list)
     for solution, mistake in mistakes:
-        if mistake.name in TUNED_ON and not options.original:
-            print(f"{mistake.name}: counts as missed, because a test was tuned on it", flush=True)
-            continue
-        with TemporaryDirectory() as name:
-            submission = write_submission(solution, mistake, Path(name))
-            (suite,) = inherited_course().find_suites(mistake.suite)
-            found = failed_test(submission, suite.lab, "--world", "sim", "--for", "2m") if options.search else None
-            failure = first_failure(suite, submission, options.original, found)
-        searched += found is not None
-        noticed += failure is not None
-        print(f"{mistake.name} ({mistake.student_bug}): {failure or 'KEEPS ITS POINTS'}", flush=True)
-        if options.search:
-            print(f"    search: {found or 'NOTHING FOUND'}", flush=True)
-    print(f"{noticed} of {len(mistakes)} mistakes lose points")
-    if options.search:
-        print(f"the search finds {searched}")
+        print(f"{mistake.name} ({mistake.student_bug}{', tuned on' if mistake.name in TUNED_ON else ''})", flush=True)
+        for measurement, test in measure(solution, mistake, options).items():
+            print(f"    {measurement}: {test or 'MISSED'}", flush=True)
+            noticed[measurement] += [mistake.student_bug] if test else []
+    for measurement, kinds in noticed.items():
+        print(
+            f"{measurement}: {len(kinds)} of {len(mistakes)} mistakes noticed, {kinds.count('subtle')} of them subtle"
+        )
 
 
 if __name__ == "__main__":

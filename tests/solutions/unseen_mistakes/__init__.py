@@ -4,7 +4,7 @@ A language model wrote them from the assignments and these solutions, without si
 one, add it to `TUNED_ON`, and measure with a new set.
 """
 
-from tests.solutions.unseen_mistakes import fifth, first, fourth, second, third
+from tests.solutions.unseen_mistakes import fifth, first, fourth, second, sixth, third
 
 SETS = {
     "first": first.MISTAKES,
@@ -12,6 +12,7 @@ SETS = {
     "third": third.MISTAKES,
     "fourth": fourth.MISTAKES,
     "fifth": fifth.MISTAKES,
+    "sixth": sixth.MISTAKES,
 }
 MISTAKES = first.MISTAKES  # scripts know the first set by this name
 
