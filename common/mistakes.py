@@ -233,23 +233,30 @@ def watched(progress: Callable[[], int], blocked: Callable[[FrameType], None]) -
     place: tuple[CodeType, int] | None = None
     finder: _LoopFinder | None = None
 
-    def look(_signal: int, frame: FrameType | None) -> None:
+    def begin_again() -> None:
         nonlocal step, looks, since, place, finder
+        if finder:
+            finder.stop()
+        step, looks, since, place, finder = progress(), 0, process_time(), None, None
+
+    def report(frame: FrameType) -> None:
+        begin_again()  # the next look may come before an exception from `blocked` has left the code
+        blocked(frame)
+
+    def look(_signal: int, frame: FrameType | None) -> None:
+        nonlocal looks, place, finder
         signal.setitimer(signal.ITIMER_VIRTUAL, MOST_IN_ONE_CALL)
         if progress() != step or frame is None:
-            if finder:
-                finder.stop()
-            step, looks, since, place, finder = progress(), 0, process_time(), None, None
+            begin_again()
             return
         looks = looks + 1 if detector.has_waited(frame) and place == (frame.f_code, frame.f_lasti) else 0
         place = frame.f_code, frame.f_lasti
         if looks >= LOOKS:
-            blocked(frame)
+            report(frame)
         elif process_time() - since > MOST_COMPUTING:
-            finder = finder or _LoopFinder(frame, blocked, progress)
+            finder = finder or _LoopFinder(frame, report, progress)
             if not finder.is_searching():
-                finder.stop()
-                blocked(frame)
+                report(frame)
 
     faulthandler.register(signal.SIGVTALRM, STDERR, chain=True)  # writes a traceback, then the process ends
     old = signal.signal(signal.SIGALRM, look)

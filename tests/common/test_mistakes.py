@@ -41,6 +41,23 @@ def test_code_at_one_line_is_blocked_only_if_it_waits(usage, seconds, sleeps, is
     assert bool(places) == is_blocked
 
 
+def test_blocking_code_gets_time_to_unwind_before_it_is_reported_again(usage):
+    """After a second report, the simulation ends its whole process."""
+    places = []
+
+    def reports_after(looks):
+        for _ in range(looks):
+            mistakes.stop_timers()
+            usage.seconds += 0.6 * mistakes.MOST_COMPUTING
+            signal.raise_signal(signal.SIGALRM)
+        return len(places)
+
+    with mistakes.watched(lambda: 0, places.append):
+        assert any(reports_after(1) for _ in range(10))
+        assert reports_after(1) == 1
+        assert reports_after(2) == 2
+
+
 def test_polling_a_queue_is_found_even_if_no_sleep_is_counted(usage, monkeypatch):
     def progress():
         usage.seconds += 0.002
