@@ -2,8 +2,8 @@
 
 The `lab` command of the checkout makes all files. They go into the folder NAME beside this file:
 
-* `names.txt`: The public names (see `names.py`).
 * `files.tar.xz`: The folders `given` (from `lab new`), `run`, `grading` and `data`, and the shrunk run `shrunk.json`.
+* `names.txt`, up to 0.8.0: The public names (see `names.py`).
 
 Since 0.5.0, the archive also has:
 
@@ -29,6 +29,10 @@ Since 0.8.0, the archive also has:
 * `deferred`: A simulated run of that solution, in which one failure has a deferred trace.
 * `term`: A `course.toml`, and a `handout` with saved options. A student has worked in the handout, has an open failure
   in its `runs/.verdicts`, and has packed `lab1.zip`, which records the choices of the course.
+
+Since 0.9.0, the archive also has:
+
+* `canvas`: A grading folder with the tests in `hidden`, and with missing, late and refused work.
 """
 
 import base64
@@ -52,7 +56,8 @@ LEFT_OUT = ("*.html", "*.md", "*.svg", "*.pyc")
 """Pages and pictures are large, and no command reads them, except for those in `author`."""
 WRITE = "put a 1\nappend a 2\nput b 3"
 CHECK = "expect a 12\nexpect b 3"
-RELEASES = sorted(file.parent.name for file in HERE.glob("*/names.txt"))
+RELEASES = sorted(file.parent.name for file in HERE.glob("*/files.tar.xz"))
+WITH_NAMES = sorted(file.parent.name for file in HERE.glob("*/names.txt"))
 SINCE_0_5 = sorted(set(RELEASES) - {"d1997bd79", "36feb87c8", "2542e4a25", "7851120b6"})
 SINCE_0_6 = sorted(set(SINCE_0_5) - {"c6dd3a33b"})
 SINCE_0_7 = sorted(set(SINCE_0_6) - {"c64af9e30"})
@@ -75,6 +80,27 @@ Identifier,Full name,Status,Grade,Maximum Grade
 Participant 101,exported,Submitted,,10.00
 Participant 102,typed,Submitted,7.00,10.00
 """
+CANVAS = """\
+Student,ID,Section,viewservice (7)
+    Points Possible,,,10.00
+punctual,101,A,
+late,102,A,
+missing,103,A,
+excused,104,A,EX
+refused,105,A,
+overlooked,106,A,Needs Grading
+"""
+HIDDEN_TEST = '''\
+from labs.testing import Cluster, graded
+
+SUITE = "viewservice"
+
+
+@graded(part="H", points=3, within=20.0)
+async def test_start(cluster: Cluster) -> None:
+    """The view service starts."""
+    await cluster.start("viewserver", "vs")
+'''
 STAGES = """\
 safety = ["A1"]
 liveness = ["A2"]
@@ -181,6 +207,8 @@ def make_files(checkout, folder):
         make_programs(checkout, folder)
         make_deferred_trace(checkout, folder)
         make_term(checkout, folder)
+    if has_todays_guides:
+        make_canvas(checkout, folder)
 
 
 def make_late_work(checkout, folder):
@@ -314,6 +342,23 @@ def make_exports(checkout, folder):
     (folder / "gradebook.csv").unlink()
 
 
+def make_canvas(checkout, folder):
+    """Grade the class of `CANVAS`. The late work has no time, so the release asks for it."""
+    download = folder / "download"
+    download.mkdir()
+    for name in ("punctual_101_50001_lab1.zip", "late_LATE_102_50002_lab1.zip"):
+        shutil.copy(folder / "packed/lab1.zip", download / name)
+    (download / "refused_105_50003_lab1.zip").write_text("This is no archive.")
+    (folder / "hidden").mkdir()
+    (folder / "hidden/test_start.py").write_text(HIDDEN_TEST)
+    (folder / "gradebook.csv").write_text(CANVAS)
+    options = ("--roster", "gradebook.csv", "--tests", "hidden", "--lab", "viewservice")
+    tests = ("-k", "first_primary or test_start")
+    run_lab(checkout, folder, "grade", "download", "--out", "canvas", *options, *tests, *DUE, status=3)
+    shutil.rmtree(download)
+    (folder / "gradebook.csv").unlink()
+
+
 def make_programs(checkout, folder):
     """Check that the release plays `PROGRAMS`, and shrink a program that fails if Gets do not ask the backup."""
     lab = partial(run_lab, checkout, folder)
@@ -335,7 +380,12 @@ def make_deferred_trace(checkout, folder):
     """Let two tests fail with their first seed. Only the first of them gets its trace at once."""
     options = ("--submission", "programs/wrong", "--world", "sim", "--out", "deferred")
     run_lab(checkout, folder, "test", *FAILING_TESTS, *options, status=1)
-    assert len(list(folder.glob("deferred/**/deferred.json"))) == 1
+    assert len(deferred_traces(folder / "deferred")) == 1
+
+
+def deferred_traces(run):
+    """Return the files that stand for the traces which a run has not recorded yet."""
+    return [file for file in run.rglob("deferred.json") if not file.with_name("trace.jsonl").exists()]
 
 
 def make_term(checkout, folder):
@@ -389,8 +439,6 @@ def pack(checkout, folder, target):
 
 def record(checkout, target):
     target.mkdir(exist_ok=True)
-    names = subprocess.check_output([checkout / ".venv/bin/python", HERE / "names.py"], cwd=checkout)
-    (target / "names.txt").write_bytes(names)
     with tempfile.TemporaryDirectory() as scratch:
         folder = Path(scratch).resolve()
         make_files(checkout, folder)

@@ -34,6 +34,8 @@ from tests.releases.record import (
     SINCE_0_7,
     SINCE_0_8,
     SWEEP,
+    WITH_NAMES,
+    deferred_traces,
     record_of_failures,
     run_on_data,
     unpack,
@@ -89,7 +91,7 @@ def output(*words):
     return done.stdout
 
 
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", WITH_NAMES)
 def test_names_and_flags_keep_working(release):
     lines = (HERE / release / "names.txt").read_text().splitlines()
     problems = [found for line in lines if (found := problem(CONTRADICTED.get(line, line)))]
@@ -398,7 +400,7 @@ def test_a_deferred_trace_is_recorded_unless_the_code_has_changed(files_since_0_
 
     So the three values that recognise the run come from today's run of the same tests.
     """
-    (old,) = files_since_0_8.glob("deferred/**/deferred.json")
+    (old,) = deferred_traces(files_since_0_8 / "deferred")
     saved = json.loads(with_real_paths(old, files_since_0_8))
     old.write_text(json.dumps(saved | {"code": "other code"}))
     refusal = lab("trace", old.parent, status=2).stderr
