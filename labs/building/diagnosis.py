@@ -37,6 +37,13 @@ _LOCATION_PATH: Final = re.compile(r"(?<![\w./+-])[\w./+-]++(?=:\[?\d|: In )")
 """Matches the path in "main.c:12", "Main.java:[12,5]" and "main.c: In function"."""
 _QUOTED_SOURCE: Final = re.compile(r"\s*\d* \|")
 """Matches a line in which a compiler quotes the source, such as "  12 | int x;"."""
+_NEWER_GO_PACKAGES: Final = (
+    "cmp", "crypto/ecdh", "crypto/fips140", "crypto/hkdf", "crypto/hpke", "crypto/mldsa", "crypto/mlkem",
+    "crypto/mlkem/mlkemtest", "crypto/pbkdf2", "crypto/sha3", "encoding/json/jsontext", "encoding/json/v2",
+    "go/version", "iter", "log/slog", "maps", "math/rand/v2", "runtime/coverage", "slices", "structs",
+    "testing/cryptotest", "testing/slogtest", "testing/synctest", "unique", "uuid", "weak",
+)  # fmt: skip
+"""The packages that Go's standard library has gained from 1.20 to 1.27. Any other unknown import is the student's."""
 _ENVIRONMENT_ERROR: Final = re.compile(
     # a program
     r": [\w.+-]+: ([Cc]ommand )?not found$|\] Error 127$|bad interpreter|no such command|linker `\S+` not found"
@@ -49,7 +56,8 @@ _ENVIRONMENT_ERROR: Final = re.compile(
     r"|or higher is required|requires (rustc|[Gg]o) |is not supported by the following package|lock file version"
     r"|feature `edition\d+` is required|release version \d+ not supported|invalid (source|target) release"
     r"|invalid go version|unrecognized command.line option|preview feature|unstable library feature"
-    r"|is not in (GOROOT|std)|for -lang: max known version"
+    r"|for -lang: max known version"
+    rf"|package ({'|'.join(_NEWER_GO_PACKAGES)}|runtime) is not in (GOROOT|std)"  # without runtime, Go is damaged
     # a resource, or something that the sandbox refuses
     r"|Permission denied|Operation not permitted|Read-only file system|Network is unreachable|cannot find name for"
     r"|No space left on device|Function not implemented|Cannot allocate memory"

@@ -29,7 +29,7 @@ def grading_options(command: Callable[..., int]) -> Callable[..., int]:
         click.option(
             "--seconds",
             type=click.FloatRange(min=0, min_open=True),
-            help="Time limit for a submission in seconds. Tests that have finished by then count.  [default: 3600]",
+            help="Time limit for a submission in seconds.  [default: 3600]",
         ),
         with_options("limits"),
         click.option(
@@ -87,7 +87,14 @@ def _bundled(options: dict[str, Any]) -> dict[str, Any]:
     metavar="DIR",
     help="Also use the tests in DIR, which students do not have. They only see the titles.",
 )
-@click.option("--roster", type=EXISTING_FILE, metavar="FILE", help="Roster or gradebook, as CSV or .xlsx.")
+@click.option(
+    "--roster",
+    "rosters",
+    multiple=True,
+    type=EXISTING_FILE,
+    metavar="FILE",
+    help="Roster or gradebook, as CSV or .xlsx. Give it again to add a table, such as that of the teams.",
+)
 @click.option("--column", metavar="NAME", help="Column of the roster for the points.  [default: that of the lab]")
 @click.option("--dry-run", is_flag=True, help="Only show the matches, days late, the column and a rough time.")
 @with_options("keyword", "original", "repeat", "until_confident", "policy", "patience", "reference")
@@ -104,7 +111,7 @@ def grade(**options: Any) -> int:
       lab grade --roster class.csv --out grades --lab lab1
 
     If grading was interrupted, the same command continues it. Submissions that have changed are graded again. Exit
-    status: 0 all are graded, 2 bad usage or a full disk, 3 something needs your attention, 130 interrupted.
+    status: 0 all grades are final, 2 bad usage or a full disk, 3 pending grades or warnings, 130 interrupted.
     docs/staff/grading.md is the guide, and docs/reference/grading.md describes the files.
     """
     from labs.grade import grade_command
@@ -135,7 +142,11 @@ def grade(**options: Any) -> int:
 @click.option("--team", "teams", multiple=True, metavar="NAME", help="Only the members of this team.")
 @with_options("keyword", "reference")
 @click.option(
-    "--only", multiple=True, type=click.Choice(["failed", "inconclusive", "not-run"]), help="Only with this result."
+    "--only",
+    multiple=True,
+    type=click.Choice(["failed", "inconclusive", "not-run", "outdated"]),
+    metavar="RESULT",
+    help="Only the tests that are `failed`, `inconclusive` or `not-run`, or whose result is `outdated` by a change.",
 )
 @click.option("--points", is_flag=True, help="Run no tests, but give the stored results today's points.")
 @click.option("--best", is_flag=True, help="Keep a test's old result if it was better.")
@@ -157,10 +168,10 @@ def grade(**options: Any) -> int:
 )
 @click.option(
     "--accept",
-    type=click.Choice(["choices", "missing-labs", "times", "zero"]),
+    type=click.Choice(["choices", "grade", "missing-labs", "times", "zero"]),
     metavar="WHAT",
     help="Answer a question: grade despite a handout's other `choices` or `missing-labs`, trust the roster's "
-    "`times`, or export a `zero`.",
+    "`times`, confirm a `zero`, or make a student's `grade` final as it is.",
 )
 @click.option("--hand-ins", is_flag=True, help="Only list the attempts and the extension of each student.")
 @click.option("--choose", type=click.IntRange(min=1), metavar="NUMBER", help="Let this attempt of the student count.")

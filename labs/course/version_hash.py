@@ -1,6 +1,9 @@
 """The version of the graded tests and the harness."""
 
+import ast
 import hashlib
+import os
+import re
 from collections.abc import Iterable
 from functools import cache
 from pathlib import Path
@@ -33,6 +36,56 @@ def suite_version(course: Course, name: str) -> str:
             files = _harness_files(course) | _test_files(course, lab, suites)
             return _hash(files | _given_files(course, course.used_labs(lab.package)))
     return ""
+
+
+def test_versions(course: Course, tests: Iterable[str]) -> dict[str, str]:
+    """Return a hash for each of these ids of tests. It covers the test's own code and helpers, but not the harness.
+
+    It stays the same if only another test in the same file is corrected, or if the files move.
+    """
+    by_file: dict[Path, list[str]] = {}
+    for test in tests:
+        by_file.setdefault(course.locate(test.partition("::")[0]), []).append(test)
+    versions: dict[str, str] = {}
+    for file, ids in by_file.items():
+        try:
+            shared, functions = _split_tests(file.read_bytes())
+            helpers = _hash(_used_files(course, file))
+        except OSError, SyntaxError:  # the tests are gone or damaged, which their run will report
+            versions |= dict.fromkeys(ids, "")
+            continue
+        for test in ids:
+            own = functions.get(test.rpartition("::")[2], b"")
+            versions[test] = hashlib.sha256(helpers.encode() + shared + own).hexdigest()[:8]
+    return versions
+
+
+@cache
+def _split_tests(source: bytes) -> tuple[bytes, dict[str, bytes]]:
+    """Return the lines that the tests of a file share, and those of each test that nothing else there mentions."""
+    lines = source.splitlines()
+    functions = {}
+    for node in reversed(ast.parse(source).body):
+        if isinstance(node, ast.AsyncFunctionDef) and node.name.startswith("test_"):
+            first = min([node.lineno, *(each.lineno for each in node.decorator_list)]) - 1
+            if len(re.findall(rf"\b{node.name}\b".encode(), source)) == 1:
+                functions[node.name] = b"\n".join(lines[first : node.end_lineno])
+                del lines[first : node.end_lineno]
+    return b"\n".join(line for line in lines if line.strip()), functions
+
+
+def _used_files(course: Course, file: Path) -> dict[str, Path]:
+    """Return the helpers of a file of tests. Outside of the labs, also the other files beside it that they name."""
+    code = {*helper_imports.needed_by([file], course.helper_folders), *helper_imports.needed_by([file], [file.parent])}
+    files = {each.name: each for each in sorted(code - {file})}
+    for lab in course.known.values():
+        if lab.tests == file.parent:
+            return files | _test_files(course, lab, ())
+    source = b"".join(each.read_bytes() for each in code)
+    for name, other in glob_files(file.parent).items():
+        if name.suffix != ".py" and os.fsencode(name.parts[0]) in source:
+            files[str(name)] = other
+    return files
 
 
 def _harness_files(course: Course) -> dict[str, Path]:

@@ -9,10 +9,9 @@ from labs.grade.ledger import deadlines, decisions
 from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.counted_hand_in import upload_order
 from labs.grade.ledger.facts import HandedIn, Work
-from labs.grade.ledger.grades import Grade
+from labs.grade.ledger.grades import ALONE_REMARK, Grade
 from labs.grade.ledger.journal import now
 from labs.grade.running.submission_store import inactive_folder
-from labs.grade.team_uploads import ALONE_REMARK
 from labs.support.exit_status import BadUsage
 from labs.support.text import printable_line
 

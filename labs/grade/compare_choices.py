@@ -1,6 +1,6 @@
 """Compare the choices of a grading folder with those for which its submissions were written.
 
-The result is a fact, `Compared`, so grades follow from the journal alone. `ledger.held_grades` asks staff about it.
+The result is a fact, `Compared`, so grades follow from the journal alone. `ledger.work_questions` asks staff about it.
 """
 
 from collections.abc import Iterator, Mapping

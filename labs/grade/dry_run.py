@@ -14,7 +14,7 @@ from labs.grade.intake.student_entry import StudentEntry
 from labs.grade.ledger import points_scale
 from labs.grade.ledger.compute_grades import GradingStage, Ledger, pending_runs
 from labs.grade.ledger.facts import JournalHeader, Work
-from labs.grade.ledger.grades import Grade, join_notes
+from labs.grade.ledger.grades import Answer, Grade, join_notes
 from labs.grade.ledger.suggested_commands import CommandBuilder
 from labs.grade.output.result_files import HAND_INS_FOLDER
 from labs.grade.output.summary import times_of
@@ -49,8 +49,11 @@ def inspect(
     return submissions, missing
 
 
-def answer_command(saved: Ledger, commands: CommandBuilder, options: str) -> str:
-    """Return the command for the options of an answer, or "" if the answer needs the facts of a real run."""
+def answer_command(saved: Ledger, commands: CommandBuilder, answer: Answer) -> str:
+    """Return the command for an answer, or "" if the answer needs the facts of a real run."""
+    if answer.table or answer.command != "regrade":
+        return ""
+    options = answer.options
     changes_course = not options or options.startswith("--edition")
     if changes_course and saved.has_results:
         return commands.regrade(options)

@@ -18,22 +18,26 @@ from labs.grade import (
     compare_choices,
     deadline_options,
     dry_run,
+    folder_access,
     missing_labs,
     record_hand_ins,
     team_uploads,
+    upgrade,
     wrong_lab,
 )
 from labs.grade.deadline_options import DeadlineOptions
-from labs.grade.intake import find_submissions, gradebook_export, kept_columns, matching, roster
+from labs.grade.intake import find_submissions, gradebook_export, joined_tables, kept_columns, matching, roster
+from labs.grade.intake.joined_tables import JoinedTables
 from labs.grade.intake.points_column import is_blank
+from labs.grade.intake.roster_age import GivenRoster
 from labs.grade.intake.student_entry import StudentEntry
-from labs.grade.ledger import compute_grades, points_scale
+from labs.grade.ledger import compute_grades, finality, points_scale
 from labs.grade.ledger.facts import DatesChanged, Fact, GradingSettings, JournalHeader, Selection, Tested, WorkResults
-from labs.grade.ledger.grades import Grade, test_grades
+from labs.grade.ledger.grades import RETRY_OUTCOMES, Grade, test_grades
 from labs.grade.ledger.journal import JOURNAL_FILE, ColumnChosen, Journal, locked, now, resume_course
 from labs.grade.ledger.suggested_commands import CommandBuilder
 from labs.grade.output import github_actions, provenance, result_files, summary
-from labs.grade.output.publishing import prepare, publish, write_class
+from labs.grade.output.publishing import prepare, publish, write_files
 from labs.grade.running import submission_store
 from labs.grade.running.copy_submissions import Submission, import_submission, warn_of_unread_commits
 from labs.grade.running.grader import Grader, GradingResources, make_console
@@ -56,7 +60,11 @@ class GradeOptions:
     sources: tuple[Path, ...]
     out: Path
     plan: GradingResources
-    roster: Path | None = None
+    rosters: tuple[Path, ...] = ()
+    """The tables of `--roster`."""
+    joined: JoinedTables | None = None
+    """The `rosters` as one. `grade` sets this and `roster`."""
+    roster: GivenRoster | None = None
     lab: tuple[str, ...] = ()
     """The labs or suites to test. If there are none, the labs that most submissions have are tested."""
     tests: Path | None = None
@@ -89,7 +97,7 @@ class GradeOptions:
     @property
     def class_list(self) -> Path:
         """The file of `--roster`, or else the folder's copy of an earlier one, which need not exist."""
-        return self.roster or self.out / result_files.ROSTER_FILE
+        return self.roster.path if self.roster else self.out / result_files.ROSTER_FILE
 
     @property
     def commands(self) -> CommandBuilder:
@@ -106,7 +114,10 @@ def grade(request: GradeOptions) -> int:
         github_actions.check()
     if not request.names_course:
         request = replace(request, course=resume_course(request.out) or request.course)
-    entries, has_labels = _entries(request)
+    earlier = Journal(request.course, request.out)
+    if request.rosters:
+        request = _with_roster(request, earlier)
+    entries, has_labels = _entries(request, earlier)
     source_paths = list(find_submissions.real_paths(request.sources, entries))
     if request.dry_run:
         _check_folder(request.out, source_paths)
@@ -144,9 +155,19 @@ def grade(request: GradeOptions) -> int:
     if doubt and status != EXIT_INTERRUPTED:
         print(doubt)
         status = EXIT_INCONCLUSIVE
-    if request.github and (only_grade := compute_grades.grade(journal.ledger, entries[0].id)):
-        github_actions.write(only_grade.for_student(), lab=provenance.lab_of(journal))
+    if request.is_autograder and status != EXIT_INTERRUPTED:
+        status = _report_as_autograder(journal, request, entries[0].id) or status
     return status
+
+
+def _report_as_autograder(journal: Journal, request: GradeOptions, name: str) -> int:
+    """Report what has run. Return the exit status that shows whether the machine has spoilt a test."""
+    only, lab = finality.grades(journal.ledger, now())[name], provenance.lab_of(journal)
+    if request.gradescope:
+        result_files.write_autograder_result(request.gradescope, only, lab)
+    if request.github:
+        github_actions.write(only.for_student(), lab=lab)
+    return EXIT_INCONCLUSIVE if only.unclear or only.harness_failed else EXIT_PASSED
 
 
 def choice_facts(
@@ -168,7 +189,7 @@ def _compare(journal: Journal, request: GradeOptions) -> None:
     for fact in facts:
         journal.add(fact)
     if compute_grades.pending_runs(journal.ledger, compute_grades.GradingStage.PUBLIC):  # or the questions follow now
-        summary.show_held(journal.ledger, "No grade yet", request.commands.regrade)
+        summary.show_held(journal.ledger, "No grade yet", request.commands.answer)
 
 
 def _fresh_start(ledger: compute_grades.Ledger, request: GradeOptions) -> list[Fact]:
@@ -183,7 +204,7 @@ def _fresh_start(ledger: compute_grades.Ledger, request: GradeOptions) -> list[F
 
 
 def _journal(request: GradeOptions) -> Journal:
-    return Journal(request.course, request.out, request.tests)
+    return upgrade.open_journal(request.course, request.out, request.tests)
 
 
 @contextmanager
@@ -196,18 +217,19 @@ def rollback_on_bad_usage(journal: Journal, out: Path) -> Iterator[None]:
         b"\n"
     ) + 1  # a killed grader may have left half a line at the end
     runs = dict(journal.runs)
-    class_list = out / result_files.ROSTER_FILE
-    old_class_list = class_list.read_bytes() if class_list.is_file() else None
+    files = (out / result_files.ROSTER_FILE, out / kept_columns.MEMORY_FILE)
+    old_contents = {file: file.read_bytes() for file in files if file.is_file()}
     try:
         yield
     except BadUsage:
         if journal.runs == runs:
             with submission_store.swap_files(journal.ledger.works, journal.at_start.works, out):
                 os.truncate(out / JOURNAL_FILE, complete_bytes)
-            if old_class_list is None:
-                class_list.unlink(missing_ok=True)
-            else:
-                class_list.write_bytes(old_class_list)
+            for file in files:
+                if file in old_contents:
+                    file.write_bytes(old_contents[file])
+                else:
+                    file.unlink(missing_ok=True)
         raise
 
 
@@ -233,12 +255,12 @@ def _preview(request: GradeOptions, entries: list[StudentEntry], has_labels: boo
     dry_run.show_estimate(request.course, runs, header, journal.grades.values(), request.plan)
     known = journal.ledger.works
     has_unknown_student = not has_labels and any(work.id not in known for work in works)
-    is_unclear = has_unknown_student or any(work.unmatched or work.doubt for work in works)
-    grades = prepare(journal, ledger, request.class_list, request.column).grades
+    table = kept_columns.read(request.joined, request.out, known) if request.joined else None
+    grades = prepare(journal, ledger, table, request.column).grades
     answer_command = partial(dry_run.answer_command, saved, request.commands)
     has_doubts = summary.show_decisions(make_console(), None, saved, ledger, grades, answer_command)
     print("This was a dry run: no test has run, and nothing was written")
-    return EXIT_INCONCLUSIVE if is_unclear or has_doubts or doubt or not has_column else EXIT_PASSED
+    return EXIT_INCONCLUSIVE if has_unknown_student or has_doubts or doubt or not has_column else EXIT_PASSED
 
 
 # --- running ---------------------------------------------------------------------------------------------------------
@@ -252,28 +274,29 @@ class _ResultSaver:
         self._journal = journal
         self._request = request
         self._lab = provenance.lab_of(journal)
-        self._reported_at = 0.0
+        self._reported_at = time.monotonic()
 
     def progress(self, run: compute_grades.PlannedRun, attempts: list[Attempt]) -> None:
         """Update Gradescope's file, in case Gradescope stops us. The grade is the one that a timeout would give now."""
+        if self._request.gradescope is None:
+            return
         name = run.team[0].id
         tests = test_grades(run.tests, attempts, {}, "not run yet")
         results = WorkResults("timed out", "not run yet", tests, version=version(self._journal.course))
-        ledger = self.ledger.of([name]).after(Tested([name], results, now()))
-        grade = compute_grades.grade(ledger, name)
-        assert grade, "no test is lacking after a timeout"
+        grade = compute_grades.grade_so_far(self.ledger.of([name]).after(Tested([name], results, now())), name)
         grade.outcome = "graded"
         grade.note = f"{sum(test.ran for test in grade.tests)} of {len(grade.tests)} tests have run until now"
-        result_files.write_gradescope(self._request.out, grade, self._request.gradescope, self._lab)
+        result_files.write_autograder_result(self._request.gradescope, grade, self._lab)
 
     def save(self, tested: Tested) -> list[Grade]:
         self._journal.add(tested)
+        if self._request.gradescope:
+            grade = compute_grades.grade_so_far(self.ledger, tested.students[0])
+            result_files.write_autograder_result(self._request.gradescope, grade, self._lab)
         grades = _grades_of(tested.students, self.ledger)
-        for grade in grades:
-            result_files.write_student(self._request.out, grade, self._request.gradescope, self._lab)
         if grades and time.monotonic() - self._reported_at > REPORT_INTERVAL:
+            write_files(self._journal, self._request.commands)
             self._reported_at = time.monotonic()
-            write_class(self._journal, self._request.out)
         return grades
 
 
@@ -301,11 +324,14 @@ def run_missing(journal: Journal, request: GradeOptions, without_files: list[str
             interrupted = True
         except BadUsage:
             if journal.runs != earlier_runs:  # a cluster has failed midway, and the grades so far stay
-                publish(console, request.commands, journal, journal.grading_stats[earlier_calls:], request.gradescope)
+                publish(console, request.commands, journal, journal.grading_stats[earlier_calls:])
             raise
         grading_stats = journal.grading_stats[earlier_calls:]
-        has_list = bool(request.roster)
-        status = publish(console, request.commands, journal, grading_stats, request.gradescope, has_list, is_routine)
+        if request.is_autograder and not interrupted:  # it has nobody to ask
+            grades = finality.grades(journal.ledger, now()).values()
+            journal.add(finality.acceptance(each for each in grades if each.outcome not in RETRY_OUTCOMES))
+        roster_file = None if interrupted else request.roster  # the rest of the class will need it, too
+        status = publish(console, request.commands, journal, grading_stats, roster_file, is_routine)
     if interrupted:
         console.print(Text("interrupted: the same command continues from here", "red"))
     return EXIT_INTERRUPTED if interrupted else status
@@ -314,14 +340,22 @@ def run_missing(journal: Journal, request: GradeOptions, without_files: list[str
 # --- who has handed in what ------------------------------------------------------------------------------------------
 
 
-def _entries(request: GradeOptions) -> tuple[list[StudentEntry], bool]:
+def _with_roster(request: GradeOptions, journal: Journal) -> GradeOptions:
+    """Return the options with their tables joined into one roster. Raises `BadUsage`."""
+    lab = _lab_of(journal, request.out) or " ".join(request.lab)
+    joined = joined_tables.join(request.rosters, lab, request.column or journal.column)
+    for note in joined.notes:
+        print(printable_line(note))
+    return replace(request, joined=joined, roster=GivenRoster.at(joined.file))
+
+
+def _entries(request: GradeOptions, journal: Journal) -> tuple[list[StudentEntry], bool]:
     """Find the submissions, and match them with the roster. Without `--roster`, use the folder's copy of the list.
 
     Also return `has_labels`: whether the entries have the names and teams of the students. They lack these if the
     folder's copy cannot be used.
     """
     single = request.is_autograder
-    journal = Journal(request.course, request.out)
     if journal.header and not (request.sources or request.roster or single):
         return [], False  # only go on with the work that the folder has
     lab = _lab_of(journal, request.out) or " ".join(request.lab)
@@ -343,12 +377,10 @@ def _entries(request: GradeOptions) -> tuple[list[StudentEntry], bool]:
 def _matched(journal: Journal, request: GradeOptions, lab: str) -> list[StudentEntry]:
     """Match the submissions with the roster, which keeps the columns of the earlier ones. Raises `BadUsage`."""
     file, ledger = request.class_list, journal.ledger
-    table = kept_columns.read(file, request.out, ledger.works, request.sources)
-    if journal.header and not request.sources and table.column("path") is None:
-        raise BadUsage(
-            f"{file} does not say where the submissions are. Name their folder or download, too. "
-            "Work that has been graded does not run again"
-        )
+    if request.joined:
+        table = kept_columns.read(request.joined, request.out, ledger.works, request.sources)
+    else:
+        table = kept_columns.read_copy(request.out, request.sources)
     if request.roster and table.kept_headings:
         headings = ", ".join(map(repr, table.kept_headings))
         print(printable_line(f"Kept from the earlier roster, because {file.name} has no such column: {headings}"))
@@ -436,7 +468,8 @@ def _is_empty_or_ours(out: Path) -> bool:
 def _make_folder(out: Path, source_paths: list[Path]) -> None:
     _check_folder(out, source_paths)
     try:
-        out.mkdir(parents=True, exist_ok=True)
+        folder_access.create(out)
+        folder_access.close(out)
         (out / JOURNAL_FILE).open("ab").close()  # the next command accepts a folder with this file
         if not (out / ".gitignore").exists():
             (out / ".gitignore").write_text("*\n")  # grades must not get into a repository by mistake
@@ -463,10 +496,12 @@ def _remember_options(journal: Journal, request: GradeOptions, sources: list[Pat
         journal.add(limits)
     journal.add_places()
     journal.add_sources(sources)
-    if request.roster is not None:
-        journal.add_sources([request.roster.resolve()])  # it may contain other grades
+    if request.joined:
+        journal.add_sources(file.resolve() for file in request.rosters)  # they may contain other grades
+        file, added, _ = request.joined
         earlier = kept_columns.remember(request.out, journal.ledger.works)
-        result_files.write_roster(request.out, request.roster, earlier)
+        earlier.joined = {kept_columns.checksum(file): added} if added else {}
+        result_files.write_roster(request.out, file, earlier)
 
 
 def _check_removed(ledger: compute_grades.Ledger, journal: Journal, commands: CommandBuilder) -> None:

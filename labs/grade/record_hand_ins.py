@@ -15,7 +15,6 @@ from labs.grade.intake.find_submissions import print_by_team
 from labs.grade.ledger import compute_grades, counted_hand_in, deadlines
 from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.facts import Dropped, Fact, HandedIn, SetAside, Withdrawn, Work
-from labs.grade.ledger.grades import points_text
 from labs.grade.ledger.journal import now
 from labs.grade.ledger.student import Student
 from labs.grade.running import copy_submissions
@@ -82,7 +81,7 @@ def facts(
 
     after = ledger.after(*new)
     collected = time_hints.collect_time_hints(ledger, after, received, earlier_list is not None, time)
-    if new or collected.hints or collected.extensions or _awaited(after) != _awaited(after.after(collected)):
+    if collected.hints or collected.extensions:
         new.append(collected)
     return new
 
@@ -123,10 +122,6 @@ def _without_dropped(found: WorkByStudent, dropped: set[str], ledger: Ledger) ->
             stray = replace(work, id=f"{name} (dropped)", folder=f"{work.folder}~dropped")
             works[stray.id] = stray
     return works
-
-
-def _awaited(ledger: Ledger) -> list[str]:
-    return [name for name, student in ledger.students.items() if compute_grades.is_awaited(ledger, student)]
 
 
 def graded_packages(course: Course, ledger: Ledger) -> set[str]:
@@ -302,18 +297,17 @@ def _replaced_work(
 
     So staff can notice if a file has the name of the wrong student.
     """
-    for name, old in compute_grades.grades(ledger).items():
+    for name, old in sorted(ledger.works.items()):
         new = works.get(name)
         if new is None or not old.digest:
             continue
         if new.digest == old.digest:
             if found[name].is_missing and copy_submissions.is_from(new, sources) and not new.team:
-                yield new, f"{old.source} no longer has this work. It keeps its {points_text(old.points)}"
+                yield new, f"{old.source} no longer has this work. It still counts"
         elif new.source not in ("", old.source) and not new.unmatched:
-            yield new, f"{new.source} replaces {old.source}, which got {points_text(old.points)}"
+            yield new, f"{new.source} replaces {old.source}"
         else:
-            change = "the files have changed" if new.digest else "there are no files to grade any more"
-            yield new, f"{change}. The earlier ones got {points_text(old.points)}"
+            yield new, "the files have changed" if new.digest else "there are no files to grade any more"
 
 
 def _print_by_team(lines: Iterable[tuple[Work, str]]) -> None:

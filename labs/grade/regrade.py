@@ -5,16 +5,27 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from msgspec import structs
 from rich.table import Table
 from rich.text import Text
 
 from labs.archives import unpacking
 from labs.catalogue.selection import catalogue
 from labs.course import Course
-from labs.grade import choose_hand_in, compare_choices, corrections, deadline_options, grade_command, missing_labs
+from labs.course.version_hash import test_versions
+from labs.grade import (
+    choose_hand_in,
+    compare_choices,
+    corrections,
+    deadline_options,
+    folder_access,
+    grade_command,
+    missing_labs,
+    upgrade,
+)
 from labs.grade.deadline_options import DeadlineOptions
 from labs.grade.intake import adjustment_table
-from labs.grade.ledger import compute_grades, decisions, held_grades, points_scale
+from labs.grade.ledger import compute_grades, decisions, finality, points_scale
 from labs.grade.ledger.decisions import with_teammates
 from labs.grade.ledger.export_history import CellComparison
 from labs.grade.ledger.facts import (
@@ -29,11 +40,12 @@ from labs.grade.ledger.facts import (
     WorkResults,
     by_team,
 )
-from labs.grade.ledger.grades import Grade, GradingStats, TestGrade, is_hidden
+from labs.grade.ledger.grades import Grade, GradingStats, TestGrade, is_hidden, points
 from labs.grade.ledger.journal import JOURNAL_FILE, Journal, RunsDiscarded, locked, now, resume_course
 from labs.grade.ledger.suggested_commands import CommandBuilder
+from labs.grade.output.answer_tables import attempt_cell
 from labs.grade.output.publishing import prepare, publish
-from labs.grade.output.result_files import ROSTER_FILE, SUBMISSIONS_FOLDER
+from labs.grade.output.result_files import SUBMISSIONS_FOLDER
 from labs.grade.output.summary import show_decisions, show_held, times_of
 from labs.grade.running.grader import Grader, GradingResources, make_console
 from labs.grade.running.submission_store import active_folder, swap_files
@@ -53,7 +65,7 @@ class RegradeOptions:
     students: tuple[str, ...] = ()
     keyword: str | None = None
     only: tuple[str, ...] = ()
-    """The kinds of tests to run again: failed, inconclusive, not-run. If it is empty, all tests run again."""
+    """The kinds of tests to run again: failed, inconclusive, not-run, outdated. If it is empty, all do."""
     best: bool = False
     dry_run: bool = False
     add: float | str | None = None
@@ -75,7 +87,7 @@ class RegradeOptions:
     gradebook: str | None = None
     """Whether to "keep" or to "replace" the numbers that were typed into the gradebook."""
     accept: str | None = None
-    """The kind of question that staff answer: "choices", "missing-labs", "times" or "zero"."""
+    """The kind of question that staff answer: "choices", "missing-labs", "times" or "zero". "grade" is for all."""
     reference: str | None = None
     names_course: bool = False
     """Whether the command has `--course` or `--edition`. Otherwise the folder's course counts."""
@@ -101,12 +113,14 @@ def regrade(request: RegradeOptions) -> int:
     if not (request.out / JOURNAL_FILE).is_file():
         raise BadUsage(f"expected the output folder of a lab grade, but {request.out} is none")
     with locked(request.out):
+        if not request.dry_run:
+            folder_access.close(request.out)
         if not request.names_course:
             request = replace(request, course=resume_course(request.out) or request.course)
-        journal = Journal(request.course, request.out, request.tests)
+        journal = upgrade.open_journal(request.course, request.out, request.tests)
         if journal.header is None:
             raise BadUsage(f"nothing has been graded in {request.out} yet: use lab grade")
-        old = journal.grades
+        old = finality.grades(journal.ledger, now())
         names = NameResolver(old, request.out)
         is_about_time = request.dates or request.deadline != DeadlineOptions()
         exclusive_tasks = [request.hand_ins, request.choose, is_about_time, request.gradebook]
@@ -118,7 +132,7 @@ def regrade(request: RegradeOptions) -> int:
                 "each need a lab regrade of their own"
             )
         if is_about_time:
-            return _date(journal, request, names)
+            return _date(journal, request, old, names)
         if request.corrects and not request.points:
             return _correct(journal, request, old, names)
         if request.choose and (owner := _named_member(journal.ledger, request, names)):
@@ -132,11 +146,11 @@ def regrade(request: RegradeOptions) -> int:
         if request.gradebook:
             return _decide_typed_grades(journal, request)
         if request.accept:
-            return _accept(journal, request, request.accept)
+            return _accept(journal, request, request.accept, old)
         if request.reference:
             return _add_reference(journal, request)
         if request.choose:
-            return _choose(journal, request, request.choose)
+            return _choose(journal, request, request.choose, old)
         if request.points:
             return _reweight(journal, journal.header, request)
         return _run_again(journal, journal.header, request, old)
@@ -152,7 +166,7 @@ def _apply(
     """Add facts, unless this is a dry run, and show what they change. Return the exit status."""
     if request.dry_run:
         after = journal.ledger.after(*facts)
-        return _preview(journal.ledger, after, prepare(journal, after, request.out / ROSTER_FILE).grades)
+        return _preview(journal.ledger, after, prepare(journal, after).grades)
     for fact in facts:
         journal.add(fact)
     journal.add_places()
@@ -163,21 +177,20 @@ def _preview(before: compute_grades.Ledger, after: compute_grades.Ledger, grades
     """End a dry run that would lead to these grades. Return the exit status."""
     has_doubts = show_decisions(make_console(), None, before, after, grades)
     print("This is a dry run, so no grade changes.")
-    needs_attention = has_doubts or any(grade.needs_attention for grade in grades.values())
-    return EXIT_INCONCLUSIVE if needs_attention else EXIT_PASSED
+    return EXIT_INCONCLUSIVE if has_doubts else EXIT_PASSED
 
 
 def _unchanged(journal: Journal, request: RegradeOptions) -> int:
     """Print the open questions, at the end of a command that has changed nothing. Return the exit status."""
     ledger = journal.ledger
-    grades = prepare(journal, ledger, request.out / ROSTER_FILE).grades
+    grades = prepare(journal, ledger).grades
     has_doubts = show_decisions(make_console(), request.commands, ledger, ledger, grades)
     return EXIT_INCONCLUSIVE if has_doubts else EXIT_PASSED
 
 
-def _choose(journal: Journal, request: RegradeOptions, number: int) -> int:
+def _choose(journal: Journal, request: RegradeOptions, number: int, old: Mapping[str, Grade]) -> int:
     """Let another hand-in count. Its tests run, unless it still has its results."""
-    team = with_teammates(request.students, journal.grades)
+    team = with_teammates(request.students, old)
     return _count(journal, request, choose_hand_in.choice(journal.ledger, request.students, team, number, request.out))
 
 
@@ -198,18 +211,35 @@ def _count(journal: Journal, request: RegradeOptions, fact: HandedIn) -> int:
     return _apply_and_run(journal, [fact], request)
 
 
-def _accept(journal: Journal, request: RegradeOptions, what: str) -> int:
+def _accept(journal: Journal, request: RegradeOptions, what: str, grades: Mapping[str, Grade]) -> int:
     """Answer the open questions of one kind for the chosen students, or else for all."""
     if what == "times" and request.students:
         raise BadUsage("--accept times is for the whole class. For one student, use --handed-in")
-    grades = journal.grades
-    students = with_teammates(request.students or grades, grades)
-    if what == "zero" and not request.students:  # points for a copy of the given solution need the student's name
-        students = tuple(name for name in students if not grades[name].points)
-    fact = held_grades.acceptance(journal.ledger, what, (grades[name] for name in students))
+    if what == "grade" and not request.students:
+        raise BadUsage("--accept grade makes a grade final despite all doubts. Name it with --student or --team")
+    fact = _acceptance(journal.ledger, what, request.students, grades)
     if fact == Accepted():
         print(f"No open question is answered by --accept {what}")
     return _apply_and_run(journal, [fact] if fact != Accepted() else [], request)
+
+
+def _acceptance(
+    ledger: compute_grades.Ledger, what: str, named: Sequence[str], grades: Mapping[str, Grade]
+) -> Accepted:
+    """Return the fact of `--accept WHAT` for the `named` students, or for all if there are none."""
+    if what == "grade":
+        return finality.acceptance(grades[name] for name in named)
+    if what == "zero" and named:
+        return finality.acceptance((grades[name] for name in with_teammates(named, grades)), ("zero", "no work"))
+    if what == "zero":  # points for a copy of the given solution need the student's name
+        return finality.acceptance((each for each in grades.values() if not points(each.tests)), ("zero", "no work"))
+    students = [ledger.students[name] for name in with_teammates(named or grades, grades)]
+    if what == "times":
+        arrivals = (compute_grades.arrival(ledger, each, each.number) for each in students)
+        return Accepted(times=any(each.is_contradicted for each in arrivals))
+    if what == "choices":
+        return Accepted(differences=sorted({text for each in students for text in ledger.other_settings(each.work)}))
+    return Accepted(missing_labs=sorted({lab for each in students for lab in ledger.missing_labs(each.work)}))
 
 
 def _add_reference(journal: Journal, request: RegradeOptions) -> int:
@@ -254,7 +284,7 @@ def _apply_and_run(journal: Journal, facts: list[Fact], request: RegradeOptions)
 # --- without running tests -------------------------------------------------------------------------------------------
 
 
-def _date(journal: Journal, request: RegradeOptions, names: NameResolver) -> int:
+def _date(journal: Journal, request: RegradeOptions, old: Mapping[str, Grade], names: NameResolver) -> int:
     """Change the deadline, grant extensions, or say when work was handed in."""
     deadline = request.deadline.applied_to(journal.ledger)
     ledger = journal.ledger.after(deadline)
@@ -267,10 +297,11 @@ def _date(journal: Journal, request: RegradeOptions, names: NameResolver) -> int
         deadline_options.add(dated, ledger, students, team, request.extension, request.handed_in)
     table = None
     if request.extensions:
-        table = adjustment_table.read(request.extensions, ("extension", "handed in"))
+        table = adjustment_table.read(request.extensions, ("extension", "handed in"), ("graded attempt",))
         for entry in table.entries:
             with corrections.error_location(request.extensions, entry.line):
                 students, team = names.of_entry(entry)
+                _check_attempt(entry.values.get("graded attempt"), [old[name] for name in students])
                 extension, handed_in = entry.values.get("extension"), entry.values.get("handed in")
                 deadline_options.add(dated, ledger, students, team, extension, handed_in)
     ledger.note(dated)
@@ -281,13 +312,19 @@ def _date(journal: Journal, request: RegradeOptions, names: NameResolver) -> int
     for name in dict.fromkeys(shown):
         times = times_of(ledger, ledger.students[name]) or "no extension, and no work"
         print(printable_line(f"{name}: {times}"))
-    _mention_teammates("No extension", extended, journal.grades)
+    _mention_teammates("No extension", extended, old)
     return _with_table(table, _apply(journal, [deadline, dated], request))
+
+
+def _check_attempt(written: str | None, grades: list[Grade]) -> None:
+    """Raise `BadUsage` if a row of the folder's own table of times is about an attempt that no longer counts."""
+    if written and written not in map(attempt_cell, grades):
+        raise BadUsage(printable_line(f"this row is about {written!r}, but another attempt counts now. Remove the row"))
 
 
 def _decide_typed_grades(journal: Journal, request: RegradeOptions) -> int:
     """Keep or replace the roster's numbers for the chosen students, or else for all with an open question."""
-    export = prepare(journal, journal.ledger, request.out / ROSTER_FILE).export
+    export = prepare(journal, journal.ledger).export
     if export is None:
         raise BadUsage(f"--gradebook needs a roster, but {request.out} has none. Run lab grade with --roster FILE")
     typed, keeps = export.typed, request.gradebook == "keep"
@@ -300,7 +337,7 @@ def _decide_typed_grades(journal: Journal, request: RegradeOptions) -> int:
             print(printable_line(f"{name}: the roster has no number that the export could replace"))
     cells = typed.histories | decided
     if request.dry_run:
-        grades = prepare(journal, journal.ledger, request.out / ROSTER_FILE, cells=cells).grades
+        grades = prepare(journal, journal.ledger, cells=cells).grades
         return _preview(journal.ledger, journal.ledger, grades)
     journal.add_cells(cells)
     return _apply(journal, [], request)
@@ -309,7 +346,7 @@ def _decide_typed_grades(journal: Journal, request: RegradeOptions) -> int:
 def _after_decision(cell: CellComparison, keeps: bool, is_dry_run: bool) -> str:
     if not keeps:
         return f"the export {'would get' if is_dry_run else 'gets'} {cell.computed:g}"
-    number = "what it has" if cell.objection else f"{cell.listed:g}"
+    number = "what it has" if cell.listed is None else f"{cell.listed:g}"
     return f"the gradebook {'would keep' if is_dry_run else 'keeps'} {number}"
 
 
@@ -380,6 +417,7 @@ class _RegradeResults:
 
     def __init__(
         self,
+        course: Course,
         saved: compute_grades.Ledger,
         header: JournalHeader,
         wanted: Mapping[str, set[str]],
@@ -387,6 +425,7 @@ class _RegradeResults:
         compared: list[Fact],
     ) -> None:
         self.ledger = saved.for_regrade(header, wanted)
+        self._course = course
         self._saved = saved
         self._header = None if header is saved.header else header
         self._best = best
@@ -405,7 +444,14 @@ class _RegradeResults:
     def fact(self, students: Collection[str]) -> Regraded:
         """Return the regrade of these students, whose tests have finished."""
         results = {name: compute_grades.final_results(self.ledger, self.ledger.students[name]) for name in students}
+        results = {name: self._with_versions(each) for name, each in results.items()}
         return Regraded(results, now(), self._header, self._best)
+
+    def _with_versions(self, results: WorkResults) -> WorkResults:
+        """Give today's version to the tests that never began, so that a verdict on another version does not stay."""
+        versions = test_versions(self._course, (test.id for test in results.tests if not test.version))
+        tests = [structs.replace(test, version=test.version or versions[test.id]) for test in results.tests]
+        return structs.replace(results, tests=tests)
 
 
 def _run_again(journal: Journal, stored: JournalHeader, request: RegradeOptions, old: Mapping[str, Grade]) -> int:
@@ -434,7 +480,7 @@ def _run_again(journal: Journal, stored: JournalHeader, request: RegradeOptions,
         return _unchanged(journal, request)
     if wanted:
         show_held(saved, "No grade yet")
-    results = _RegradeResults(journal.ledger, header, wanted, request.best, compared)
+    results = _RegradeResults(request.course, journal.ledger, header, wanted, request.best, compared)
     console = make_console()
     with interruptible():
         try:
@@ -473,8 +519,16 @@ def _run_again(journal: Journal, stored: JournalHeader, request: RegradeOptions,
                 print(points_scale.outdated_scale_message(stored, request.commands))
     title = "These would change" if request.dry_run else "These have changed"
     tested_before = [name for name in wanted if saved.students[name].results]
-    _show_results(old, compute_grades.grades(journal.ledger.after(fact)), tested_before, title)
+    new_grades = finality.grades(journal.ledger.after(fact, *compared), now())
+    _show_results(old, new_grades, tested_before, title)
+    if kept := [name for name in wanted if _has_kept_verdict(fact.results[name], new_grades[name])]:
+        print(printable_line(f"Some tests gave no verdict this time, and keep their earlier one: {', '.join(kept)}"))
     return _apply(journal, [fact, *compared], request, grading_stats, is_routine=False)
+
+
+def _has_kept_verdict(results: WorkResults, grade: Grade) -> bool:
+    without_verdict = {test.id for test in results.tests if not test.has_verdict}
+    return any(test.has_verdict and test.id in without_verdict for test in grade.tests)
 
 
 def _without_held(
@@ -505,10 +559,12 @@ def _wanted(
 ) -> dict[str, set[str]]:
     """Return the tests to run again for each student who has some. Raises `BadUsage` if the files are not in order."""
     assert journal.header
+    old = {name: grade for name, grade in old.items() if grade.outcome != "not tested"}  # `lab grade` continues these
     if header is journal.header:
         for test in sorted(journal.removed):
             print(f"{test} no longer exists, so its old results stay")
-        wanted = _chosen(journal, replace(request, students=with_teammates(request.students, old)), old)
+        chosen = with_teammates(old.keys() & request.students, old) if request.students else old
+        wanted = _chosen(journal, request, [old[name] for name in chosen])
     else:
         wanted = {name: set(header.settings.tests) for name, grade in old.items() if grade.digest}
     works = journal.ledger.works
@@ -538,7 +594,7 @@ def _still_has_files(work: Work, out: Path) -> bool:
     return folder.is_dir()
 
 
-def _chosen(journal: Journal, request: RegradeOptions, old: Mapping[str, Grade]) -> dict[str, set[str]]:
+def _chosen(journal: Journal, request: RegradeOptions, grades: list[Grade]) -> dict[str, set[str]]:
     """Return the tests to run again, for each submission."""
     assert journal.header
     chosen_ids = {test.test for test in journal.header.catalogue} - journal.removed
@@ -547,18 +603,23 @@ def _chosen(journal: Journal, request: RegradeOptions, old: Mapping[str, Grade])
         chosen_ids &= {test.test for test in catalogue(request.course, tuple(files), request.keyword)}
         if not chosen_ids:
             raise BadUsage(f"no test that was graded matches -k {request.keyword!r}")
+    versions = test_versions(request.course, chosen_ids if "outdated" in request.only else ())
     wanted = {}
-    for name, grade in old.items():
-        is_chosen = not request.students or name in request.students
-        if is_chosen and grade.digest:
+    for grade in grades:
+        if grade.digest:
             tests = [test for test in grade.tests if test.id in chosen_ids]
-            wanted[name] = {test.id for test in tests if _is_of_kind(test, request.only)}
+            wanted[grade.id] = {test.id for test in tests if _is_of_kind(test, request.only, versions)}
     return wanted
 
 
-def _is_of_kind(test: TestGrade, only: tuple[str, ...]) -> bool:
+def _is_of_kind(test: TestGrade, only: tuple[str, ...], versions: Mapping[str, str]) -> bool:
     """Whether a test is of one of the kinds in `--only`. Without this option, every test is."""
-    fits = {"failed": test.status in ("failed", "error"), "inconclusive": test.is_unclear, "not-run": not test.ran}
+    fits = {
+        "failed": test.status in ("failed", "error"),
+        "inconclusive": test.ran and not test.has_verdict,
+        "not-run": not test.ran,
+        "outdated": test.version not in ("", versions.get(test.id)),
+    }
     return not only or any(fits[kind] for kind in only)
 
 
@@ -576,10 +637,9 @@ def _show_results(old: Mapping[str, Grade], new: Mapping[str, Grade], names: Col
             for test in after.tests
             if test.status != old_status.get(test.id, "passed")
         ]
-        difference = after.points - before.points
-        if difference or changes:
-            points = f"{before.points:g}", f"{after.points:g}"
-            table.add_row(Text(after.label), *points, _coloured(difference), Text("\n".join(changes)))
+        if changes or before.points != after.points:
+            cells = ("pending" if each.points is None else f"{each.points:g}" for each in (before, after))
+            table.add_row(Text(after.label), *cells, _difference(before, after), Text("\n".join(changes)))
     console = make_console()
     if table.row_count:
         console.print(table)
@@ -588,7 +648,10 @@ def _show_results(old: Mapping[str, Grade], new: Mapping[str, Grade], names: Col
         console.print(f"{same} of {len(names)} {keep} grade", highlight=False)
 
 
-def _coloured(difference: float) -> Text:
+def _difference(before: Grade, after: Grade) -> Text:
+    if before.points is None or after.points is None:
+        return Text()
+    difference = after.points - before.points
     if not difference:
         return Text("same", "dim")
     return Text(f"{difference:+g}", "green" if difference > 0 else "red")

@@ -9,19 +9,15 @@ from collections import defaultdict
 from collections.abc import Collection
 from dataclasses import replace
 from datetime import datetime
-from typing import Final
 
 from labs.archives.unpacking import abbreviated_list
 from labs.grade.intake import dates, matching
 from labs.grade.intake.student_entry import StudentEntry
 from labs.grade.ledger import counted_hand_in
 from labs.grade.ledger.compute_grades import Ledger
-from labs.grade.ledger.grades import join_notes
+from labs.grade.ledger.grades import ALONE_REMARK, join_notes
 from labs.grade.running.copy_submissions import Submission
 from labs.support.text import printable_line
-
-ALONE_REMARK: Final = "graded alone, because team "
-"""The beginning of the last remark about the work of a member whose partner has uploaded other files."""
 
 
 def combine(submissions: list[Submission], ledger: Ledger, graded: Collection[str]) -> list[Submission]:

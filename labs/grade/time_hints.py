@@ -28,9 +28,7 @@ def collect_time_hints(
     `has_roster_option` says whether the command was given a roster. If not, it uses the folder's copy of an earlier
     list, whose times say nothing about work that came later.
     """
-    students_with_files = sum(bool(student.work.digest) for student in after.students.values())
-    submissions_with_files = sum(bool(submission.digest) for submission in submissions)
-    fact = Collected(time, is_whole_class=submissions_with_files > students_with_files / 2)
+    fact = Collected(time)
     for submission in submissions:
         entry = submission.entry
         if (student := after.students.get(entry.id)) is None:

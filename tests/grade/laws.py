@@ -1,10 +1,13 @@
-"""Check the three laws of `lab grade` and `lab regrade`, from their output and the files in the folder `out`.
+"""Check the four laws of `lab grade` and `lab regrade`, from their output and the files in the folder `out`.
 
 1. A command lists each earlier grade that it has changed, up or down.
 2. The same command again changes nothing.
 3. Each command that it prints works as typed, and an undo restores exactly the earlier grades.
+4. No output gives points for a pending grade, and an import changes only the cells that the command has announced.
 """
 
+import csv
+import io
 import json
 import re
 import shutil
@@ -27,6 +30,8 @@ class Seen(NamedTuple):
     days_late: int
     digest: str
     questions: list[str]
+    folder: str
+    is_tested: bool
 
     @property
     def grade(self):
@@ -39,11 +44,13 @@ def seen():
     file = OUT / "results.json"
     return {
         each["id"]: Seen(
-            None if each["is_awaited"] or each["outcome"] == "held" else each["points"],
+            each["points"],
             each["max_points"],
             each["days_late"] or 0,
             each["digest"],
             [question["text"] for question in each["questions"]],
+            each["folder"],
+            each["outcome"] != "not tested",
         )
         for each in (json.loads(file.read_text())["submissions"] if file.exists() else [])
     }
@@ -70,6 +77,9 @@ def checked(run, line, all_laws):
         assert not re.search("lab regrade out --(student|team|due)", said), "these need the facts of a real run"
         return status, said
     _check_list(before, after, said)
+    if "--hand-ins" not in line:
+        _check_pending(after, status, said)
+        _check_import(after, said)
     if all_laws:
         _check_undo(run, before, after, said)
         _check_answers(run, after, said)
@@ -108,7 +118,47 @@ def _check_list(before, after, said):
         r"(?m)^  (.+?): from (no grade|[\d.]+)(?: of [\d.]+)? to (no grade|[\d.]+)(?: of [\d.]+)?: \S", said
     )
     changed = [name for name in after if name in before and before[name].grade != after[name].grade]
+    listed_names = [name for name, _, _ in listed]
+    changed = [name for name in changed if before[name].is_tested or name in listed_names]  # a first grade is no change
     assert listed == [(name, _shown(before[name]), _shown(after[name])) for name in changed], said
+
+
+def table(name):
+    """Return the rows of a CSV file in the folder, or [] if there is none."""
+    file = OUT / name
+    return list(csv.DictReader(io.StringIO(file.read_text("utf-8-sig"), newline=""))) if file.exists() else []
+
+
+def _check_pending(after, status, said):
+    if any(grade.questions for grade in after.values()):
+        assert status == 3, said
+    elif not re.search("Please check|Earlier warnings|is not read", said):
+        assert status == 0, said
+    sent = [row["id"] for row in table("feedback.csv")]
+    page_rows = re.split("<tr><td>", (OUT / "index.html").read_text().partition('<table class="all">')[2])[1:]
+    rows = zip(after.items(), table("grades.csv"), table("tests.csv"), page_rows, strict=False)
+    for (name, grade), row, tests, page_row in rows:
+        page = (OUT / f"students/{grade.folder}.html").read_text()
+        shown = {
+            "grades.csv": row["points"] or row["percent"] or row["before"],
+            "tests.csv": any(list(tests.values())[2:]),
+            "class page": re.search(r'<td class="num" data-key="[\d.]+"><b>', page_row.partition("</tr>")[0]),
+            "student's page": re.search(r"\d</b><span>of|\d of [\d.]+ points?|\d / \d", page),
+            "Gradescope": (OUT / f"gradescope/{grade.folder}.json").exists(),
+        }
+        assert {bool(each) for each in shown.values()} == {grade.points is not None}, (name, shown)
+        assert grade.points is not None or name not in sent
+
+
+def _check_import(after, said):
+    announced = re.search(r"(\d+) grades? go(?:es)? into", said)
+    file = OUT / "import.csv"
+    count = int(announced[1]) if announced else 0
+    assert file.exists() == bool(count), said
+    if count:
+        lines = [line for line in file.read_bytes().decode("latin-1").splitlines()[1:] if line.strip("\0")]
+        assert len([line for line in lines if "Points Possible" not in line]) >= count
+        assert count <= sum(grade.points is not None for grade in after.values())
 
 
 def _shown(grade):
@@ -135,8 +185,17 @@ def _check_undo(run, before, after, said):
             run(command)
         for name, now in seen().items():
             assert now.digest in (before.get(name, after[name]).digest, after[name].digest), f"{name} has other work"
-            if name in before and not (left and name in left[1].split(", ")):
+            if name in before and before[name].grade and now.grade and not (left and name in left[1].split(", ")):
                 assert now.grade == before[name].grade, f"the undo does not restore the grade of {name}:\n{said}"
+
+
+def fill_in_times(time, **other_times):
+    """Fill in the folder's table of times, as staff do."""
+    rows = table("times.csv")
+    with (OUT / "times.csv").open("w", newline="") as file:
+        writer = csv.DictWriter(file, list(rows[0]))
+        writer.writeheader()
+        writer.writerows(row | {"handed in": other_times.get(row["student"], time)} for row in rows)
 
 
 def _check_answers(run, after, said):
@@ -146,7 +205,11 @@ def _check_answers(run, after, said):
         assert commands, f"a question has no answer:\n{said}"
         for command in commands:
             with _on_a_copy():
+                if "times.csv" in command:
+                    fill_in_times("2026-03-04 10:00")
                 _, answered = run(command)
                 _check_list(after, seen(), answered)
-                if any(question in seen()[name].questions for name in names.split(", ")):
+                if re.search("(?m)^took ", answered) and "--only" in command:  # the same may happen in another run
+                    continue
+                if any(question in seen()[name].questions for name in names.partition(" and ")[0].split(", ")):
                     pytest.fail(f"{command} does not settle {question!r}:\n{answered}")

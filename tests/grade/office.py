@@ -7,6 +7,7 @@ import os
 import re
 import shlex
 import tempfile
+import time
 from contextlib import ExitStack, chdir, redirect_stdout
 from pathlib import Path
 from typing import NamedTuple
@@ -15,10 +16,12 @@ from unittest.mock import Mock, patch
 from msgspec.structs import replace
 
 from labs import cli
+from labs.course import read_course
 from labs.course.choices import CHOICES_FILE
 from labs.grade import regrade
 from labs.grade.intake import downloads, find_submissions
 from labs.grade.ledger import grades, points_scale
+from labs.grade.ledger.journal import Journal
 from labs.grade.running import copy_submissions, grader, local
 from labs.grade.running.job import GradingResult
 from labs.scoring.results import Attempt
@@ -71,6 +74,31 @@ def column(name="points"):
     return [row[name] for row in csv.DictReader(Path("out/grades.csv").read_text().splitlines())]
 
 
+def totals():
+    """Return the points that the grades in the folder have, or would have if they were final."""
+    return [f"{grade.total:g}" for grade in Journal(read_course(""), Path("out")).grades.values()]
+
+
+def imported():
+    """Return the rows of `import.csv` without its headings, or [] if there is none."""
+    return [list(row.values()) for row in laws.table("import.csv")]
+
+
+def export_again(file="list.csv"):
+    """Let a roster look as if it had just been exported, with the same content."""
+    os.utime(file, ns=(time.time_ns(),) * 2)
+
+
+def edit_journal(edit):
+    """Turn the journal into one of an earlier release. `edit` changes an event, and returns False to drop it."""
+    file = Path("out/journal.jsonl")
+    newer = ("format", "roster used", "gradebook")
+    events = [event for event in map(json.loads, file.read_text().splitlines()) if event["event"] not in newer]
+    for event in events:
+        event.pop("replaces_verdicts", None)
+    file.write_text("".join(f"{json.dumps(event)}\n" for event in events if edit(event) is not False))
+
+
 def hand_in(office, path, code, options="", status=0):
     """Write a submission, and grade its folder."""
     write(Path(path), code, "the same author")
@@ -97,6 +125,8 @@ class Office:
         self.points_today = [4, 3, 2, 1]
         self.wrong_tests = []
         """The numbers of the tests that fail every submission."""
+        self.unclear_tests = []
+        """The numbers of the tests that are inconclusive."""
         self.jobs_until_interrupt = None
 
     def teardown(self):
@@ -121,6 +151,8 @@ class Office:
             replace(test, status="failed" if number in [*code.fails, *self.wrong_tests] else "passed", runs=1)
             for number, test in enumerate(self.catalogue()[:finishes])
         ]
+        for number in self.unclear_tests:
+            attempts[number] = replace(attempts[number], status="inconclusive", undecided=1)
         tests = grades.test_grades(job.tests, attempts, {}, "out of time")
         outcome = "graded" if all(test.ran for test in tests) else "timed out"
         return Mock(poll=Mock(return_value=GradingResult(outcome, "", tests, 1.0)))
@@ -137,6 +169,17 @@ class Office:
         ended, said = laws.checked(self.run, line, self.all_laws)
         assert status in (None, ended), said
         return said
+
+    def confirmed(self, line, status=0):
+        """Run a command that finds no work for somebody, and confirm the 0. Return the output of both commands."""
+        said = self.lab(line, 3)
+        return said + self.lab(re.search("handed in nothing, to give 0: lab (.*)", said)[1], status)
+
+    def fresh_import(self, status=0, roster="list.csv"):
+        """Export the roster again. Return the last cell of each row that is to be imported then."""
+        export_again(roster)
+        self.lab(f"grade --out out --roster {roster}", status)
+        return [row[-1] for row in imported()]
 
     def follow(self, said, status=0):
         """Type the last command that the output suggests."""

@@ -205,29 +205,46 @@ def test_all_members_get_the_work_of_a_team(folder, name):
 
 
 @pytest.mark.parametrize(
-    ("first", "second", "is_similar"),
+    ("name", "owner"),
     [
-        *(("Red", typo, True) for typo in ("Red.", "Rde", "Redd", "Rad", "Réd", "Team Red")),
-        *(("Team 1", typo, True) for typo in ("Team1", "team 01", "Tema 1", "1")),
-        *[("Red", "Blue", False), ("Team 1", "Team 2", False), ("Team 1", "Team 11", False)],
-        *[("TeamA", "TeamB", False), ("Lab A", "Lab B", False), ("g1a", "g1b", False)],
+        ("Lee, Ann(alee2s)", "Ann"),
+        ("Ray_Bo_BO.RAY_2345678", "Bo"),
+        ("final version 1", "Cy"),
+        ("c.fox@example.org - lab", "Cy"),
+        ("zed_lab_1", None),
+        ("xalee2s", None),
+        ("alee2s and bo.ray", None),
     ],
 )
-@pytest.mark.sampled
-def test_a_team_with_a_misspelled_name_gets_no_zero(folder, first, second, is_similar):
-    found = folder.graded({"101.zip": lab("ann")}, f"id,name,team\n101,Ann,{first}\n102,Bo,{second}\n")
-    assert found == {"Ann": "ann", "Bo": UNMATCHED if is_similar else None}
-    assert folder.entries["Bo"].team == second
-    assert (f"nearly {first!r}" in folder.entries["Bo"].refused) == is_similar
+def test_a_name_with_exactly_one_id_belongs_to_that_student(folder, name, owner):
+    class_list = "login,name,email\nalee2s,Ann,\nbo.ray,Bo,\n1,Cy,c.fox@example.org\ndi,Di,\n"
+    found = folder.graded({f"{name}.zip": lab("work"), "di.zip": lab("di")}, class_list)
+    assert [student for student, work in found.items() if work == "work"] == ([owner] if owner else [])
+
+
+def test_classrooms_list_of_grades_has_the_repositories_of_teams(folder):
+    class_list = """\
+assignment_name,github_username,roster_identifier,student_repository_name,points_awarded,group_name,name
+Lab,annl,a@x,lab-owls,0,Owls,Ann
+Lab,bor,b@x,lab-first-name,0,Red,Bo
+Lab,cyf,c@x,lab-first-name,0,Red,Cy
+"""
+    found = folder.graded({f"lab-owls/{ROLES}": "owls", f"lab-first-name/{ROLES}": "red"}, class_list)
+    assert found == {"Ann": "owls", "Bo": "red", "Cy": "red"}
+    assert [entry.id for entry in folder.entries.values()] == ["annl", "bor", "cyf"]
+
+
+@pytest.mark.parametrize(
+    "error", ["#N/A", "#REF!", "#NAME?", "#DIV/0!", "#NV", "#BEZUG!", "#¿NOMBRE?", "#Н/Д", "Err:502"]
+)  # noqa: RUF001
+def test_the_error_value_of_a_formula_is_neither_a_team_nor_an_id(folder, error):
+    class_list = f"id,login,name,team\n1,annl,Ann,{error}\n{error},bor,Bo,{error}\n"
+    assert folder.graded({"1.zip": lab("ann")}, class_list) == {"Ann": "ann", "Bo": None}
+    assert folder.entries["Bo"].id == "bor"
 
 
 def test_the_number_of_a_student_is_not_that_of_a_team(folder):
     assert folder.graded({"1.zip": lab("ann")}, "id,name,team\n1,Ann,2\n2,Bo,1\n") == {"Ann": "ann", "Bo": None}
-
-
-def test_partners_in_canvas_get_no_zero_if_the_list_has_no_teams(course):
-    found = course.graded({"teamred_1_50001_lab.zip": lab("red")}, "id,name\n1,Ann\n2,Bo\n")
-    assert found == {"Ann": "red", "Bo": UNMATCHED}
 
 
 def test_rows_with_the_same_path_are_a_team(folder):

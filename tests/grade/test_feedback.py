@@ -19,6 +19,7 @@ from labs.grade.ledger.facts import GradingSettings, HandedIn, JournalHeader, Wo
 from labs.grade.output import student_page
 from labs.grade.output.team_grade import team_grade
 from labs.scoring.results import Attempt, Failure
+from tests.grade import laws
 from tests.grade.office import DUE, GOOD, OUT, WEAK, column, write
 
 ARCHIVE = Path("out/feedback.zip")
@@ -80,7 +81,7 @@ def red_and_blue(time=ON_TIME):
     moodle_download("Red_2")
     moodle_download("Blue Jays_1", code=WEAK)
     red = [(2001, "Ann Lee", "Red", time), (1, "Bob Ray", "Red", time)]
-    return [*red, (2, "Cyd Fox", "Blue_Jays", ON_TIME), (4, "Dee Park", "Green", "")]
+    return [*red, (2, "Cyd Fox", "Blue_Jays", ON_TIME)]
 
 
 # --- Moodle ----------------------------------------------------------------------------------------------------------
@@ -91,7 +92,7 @@ def test_each_participant_gets_their_own_page(office):
     moodle_download("Sam Kim_16", code=WEAK)
     namesakes = [(10, "Sam Kim", "", ON_TIME), (16, "Sam Kim", "", ON_TIME)]
     worksheet(*namesakes, (12, "Zoë O'Brien a_b/", "", ON_TIME), (13, "Dee Park", "", ""))
-    said = office.lab(GRADE)
+    said = office.confirmed(GRADE)
     assert titles() == {
         10: "Sam Kim (10): 10 of 10",
         12: "Zoë O&#39;Brien a_b/ (12): 10 of 10",
@@ -108,7 +109,7 @@ def test_anonymous_grading_has_numbers_and_no_names(office):
     moodle_download("Participant_4")
     rows = "Participant 4,Submitted for grading,,10.00\nParticipant 5,No submission,,10.00\n"
     Path("list.csv").write_text(f"Identifier,Status,Grade,Maximum grade\n{rows}")
-    office.lab(GRADE)
+    office.confirmed(GRADE)
     assert list(files()) == [f"Participant_{number}_assignsubmission_file_/feedback.html" for number in (4, 5)]
 
 
@@ -116,7 +117,7 @@ def test_without_the_worksheet_only_the_download_has_numbers(office):
     """The ids of the gradebook's export are not those of participants. Mailed work goes back like the upload."""
     moodle_download("Ann Lee_11")
     Path("list.csv").write_text("First name,Last name,ID number\nAnn,Lee,12\nDee,Park,11\n")
-    said = office.lab(GRADE)
+    said = office.confirmed(GRADE)
     assert titles() == {11: "Ann Lee (12): 10 of 10"}
     assert left_out(said, "worksheet") == ["Dee Park (11)"]
     write(Path("mail/12"), WEAK)
@@ -132,9 +133,9 @@ def test_without_a_class_list_each_folder_is_answered(office):
 
 
 def test_a_group_assignment_never_has_the_number_of_a_participant(office):
-    worksheet(*red_and_blue(), (5, "Eve Ng", "Default group", ""))
+    worksheet(*red_and_blue(), (4, "Dee Park", "Green", ""), (5, "Eve Ng", "Default group", ""))
     write(Path("mail/4"), GOOD)
-    office.lab(GRADE)
+    office.confirmed(GRADE)
     said = office.lab(f"grade mail {OUT}")
     assert titles() == {1: "Blue_Jays: 6 of 10", 2: "Red: 10 of 10"}
     assert left_out(said, "number of their group") == ["Dee Park (4)", "Eve Ng (5)"]
@@ -160,7 +161,7 @@ def test_a_group_with_signs_in_its_name_is_reached(office):
 def test_a_group_may_have_the_name_of_its_only_member(office):
     moodle_download("Ann Lee_2")
     worksheet((1, "Ann Lee", "Ann Lee", ON_TIME), (2, "Bob Ray", "Blue", ""))
-    office.lab(GRADE)
+    office.confirmed(GRADE)
     assert titles() == {2: "Your team: 10 of 10"}
 
 
@@ -190,9 +191,9 @@ def test_numbers_of_both_kinds_give_no_archive(office):
     assert ARCHIVE.exists()
     write(Path("other/Eve Ng_5_assignsubmission_file"), GOOD)
     said = office.lab(f"grade other {OUT}", status=None)
-    assert len(left_out(said, "some after students")) == 5
+    assert len(left_out(said, "some after students")) == 4
     assert not ARCHIVE.exists()
-    assert not list(Path("out/teams").iterdir())
+    assert not Path("out/teams").exists()
 
 
 def test_a_number_that_two_students_have_gets_no_page(office):
@@ -200,7 +201,7 @@ def test_a_number_that_two_students_have_gets_no_page(office):
     moodle_download("Ann Lee_1", "Cyd Fox_3")
     write(Path("other/Bob Ray_1_assignsubmission_file"), GOOD)
     Path("list.csv").write_text("name,login\nAnn Lee,alee\nBob Ray,bray\nCyd Fox,cfox\n")
-    office.lab(GRADE)
+    office.lab(GRADE, 3)
     said = office.lab(f"grade other {OUT}")
     assert list(moodle_pages()) == [3]
     assert len(left_out(said, "cannot tell them apart")) == 2
@@ -220,18 +221,17 @@ def test_the_work_of_several_students_without_a_group_can_be_given_to_one(office
     worksheet(*rows)
     moodle_download("Default group")
     said = office.lab(GRADE, 3)
-    assert "it is unclear which work is theirs): Eve Ng (5); Fay Orr (6)" in said
+    assert "Please decide: 5, 6: it is not clear whose work Default group" in said
     shutil.copytree("download", "unpacked")
     Path("unpacked/Default group_assignsubmission_file").rename("unpacked/5")
     worksheet(*rows[:-1], (6, "Fay Orr", "Default group", ""))
-    assert "Default group matched no student and is no longer there" in office.lab(
+    assert "Default group matched no student and is no longer there" in office.confirmed(
         GRADE.replace("download", "unpacked")
     )
     assert dict(zip(column("id"), column(), strict=True)) == {
         "1": "10",
         "2": "6",
         "2001": "10",
-        "4": "0",
         "5": "10",
         "6": "0",
     }
@@ -243,7 +243,7 @@ def test_a_download_of_a_few_students_withdraws_no_unmatched_work(office):
     moodle_download("Stray_9")
     office.lab(GRADE, 3)
     write(Path("late/Red_2_assignsubmission_file"), GOOD)
-    assert "no row for it: Stray (9)" in office.lab(GRADE.replace("download", "late"), 3)
+    assert "9: list.csv has no row for this submission" in office.lab(GRADE.replace("download", "late"), 3)
 
 
 def test_staff_learn_whose_points_the_page_of_the_team_does_not_explain(office):
@@ -259,14 +259,13 @@ def test_staff_learn_whose_points_the_page_of_the_team_does_not_explain(office):
 # --- who gets no page ------------------------------------------------------------------------------------------------
 
 
-def test_only_a_settled_and_exported_grade_gets_a_page(office):
+def test_only_a_final_and_exported_grade_gets_a_page(office):
     moodle_download("Ann Lee_1", "Bob Ray_2", "Cyd Fox_3", "Stray_99")
     rows = "Ann Lee,alee,\nBob Ray,bray,EX\nCyd Fox,cfox,7\n"
     Path("list.csv").write_text(f"name,login,viewservice\n{rows}")
     said = office.lab(f"{GRADE} --column viewservice", status=3)
     assert list(moodle_pages()) == [1]
-    for why, name in (("not exported", "Bob Ray"), ("question", "Cyd Fox"), ("unclear whose", "Stray")):
-        assert [each.partition(" (")[0] for each in left_out(said, why)] == [name]
+    assert [each.partition(" (")[0] for each in left_out(said, "not exported")] == ["Bob Ray"]
 
 
 def test_awaited_and_dropped_students_get_no_page(office, monkeypatch):
@@ -277,16 +276,47 @@ def test_awaited_and_dropped_students_get_no_page(office, monkeypatch):
     office.lab(f"{GRADE} {DUE}", status=None)
     office.lab("regrade out --student 3 --extension 2026-03-09", status=None)
     worksheet(ann, cyd)
-    said = office.lab(GRADE, status=None)
+    said = office.lab(GRADE, 3)
     assert list(moodle_pages()) == [1]
-    assert left_out(said, "no grade yet") == ["Cyd Fox (3)"]
-    assert left_out(said, "no longer") == ["Bob Ray (2)"]
+    assert "No grade yet: 3: no work was found, but it is not due until 2026-03-09 23:59" in said
 
 
-def test_other_work_gets_no_archive_and_no_word_of_it(office):
-    write(Path("class/ann"), GOOD)
-    assert "feedback" not in office.lab(f"grade class {OUT}")
+# --- without a platform ----------------------------------------------------------------------------------------------
+
+
+def sent():
+    """Return the pages in the folder `feedback`, by name."""
+    return {page.stem: page.read_text() for page in Path("out/feedback").glob("*")}
+
+
+def test_a_team_gets_one_page_for_its_repository_and_a_pending_grade_gets_none(office):
+    write(Path("class/lab-1-kim"), GOOD)
+    write(Path("class/lab-1-orr"), WEAK)
+    rows = "1,Di Poe,poe,red\n2,Ed Kim,kim,red\n3,Fay Orr,orr,\n4,Gus Wu,wu,\n"
+    Path("list.csv").write_text(f"id,name,github_username,team\n{rows}")
+    office.lab(f"grade class {OUT} --roster list.csv", 3)
+    office.lab("regrade out --student 2 --add -1 --reason 'was ill'", 3)
+    assert {name: title(page) for name, page in sent().items()} == {
+        "lab-1-kim": "red: 10 of 10",
+        "lab-1-orr": "Fay Orr (3): 6 of 10",
+    }
+    assert "was ill" not in sent()["lab-1-kim"]
+    assert [row["page"] for row in laws.table("feedback.csv")] == ["lab-1-kim.html", "lab-1-kim.html", "lab-1-orr.html"]
     assert not ARCHIVE.exists()
+    office.lab("regrade out --student 2 --extension 2025-03-01 --due '2026-03-02 UTC' --handed-in 2026-03-04", 3)
+    assert list(sent()) == ["lab-1-orr"], "the partner's grade is pending now"
+
+
+def test_no_page_gets_a_name_that_could_mean_another_student(office):
+    for path in ("repos/a/mine", "repos/b/mine", "repos/ann"):
+        write(Path(path), GOOD, path)
+    Path("list.csv").write_text("id,path\nann,repos/a/mine\nbo,repos/b/mine\ncy,repos/ann\n")
+    office.lab(f"grade {OUT} --roster list.csv")
+    assert {name: title(page).partition(":")[0] for name, page in sent().items()} == {
+        "ann": "ann",
+        "bo": "bo",
+        "cy": "cy",
+    }
 
 
 # --- the page of a team ----------------------------------------------------------------------------------------------
@@ -386,7 +416,7 @@ def test_canvas_gets_an_archive_of_the_kind_and_name_of_each_upload(office):
     Path("download/a_1_50007_a report with a longer name.pdf").write_text("report")
     write(Path("download/g_7_50008_lab1"), GOOD)
     canvas_list(*(f"{number},{name}," for number, name in enumerate("abcdefgh", 1)))
-    said = office.lab(GRADE)
+    said = office.confirmed(GRADE)
     assert list(files()) == list(kinds)
     for number, (name, (_, mode)) in enumerate(kinds.items(), 1):
         assert title(unpacked(files()[name], mode)) == f"{name[0]} ({number}): 10 of 10"
@@ -461,7 +491,7 @@ def test_a_group_whose_name_contains_that_of_a_student_gets_no_personal_page(off
     write(Path("lab"), GOOD)
     shutil.make_archive("download/replicas_101_50001_lab1", "zip", "lab")
     Path("list.csv").write_text('Student,ID\n"Wu, Li",101\n"Ray, Bo",102\n')
-    assert "seems to be from groups" in office.lab(GRADE, 3)
+    assert "a table of the teams" in office.lab(GRADE, 3)
     office.lab("regrade out --student 101 --add -1 --reason misconduct", 3)
     (page,) = [zipfile.ZipFile(io.BytesIO(each)).read("feedback.html") for each in files().values()]
     assert (b"misconduct" in page, b"Wu, Li" in page) == (False, False)

@@ -26,7 +26,10 @@ def read(tmp_path):
 
 
 def grade(name, points=0, outcome="graded", **more):
+    """Make a grade. It is pending if `points` is None."""
     more = {"source": "" if outcome == "missing" else "work.zip", "max_points": 8, "tests": []} | more
+    if points and not more["tests"]:
+        more["corrections"] = [shapes.Correction(points, "by hand")]
     return Grade(id=name, name=name, folder=name, outcome=outcome, points=points, **more)
 
 
@@ -54,6 +57,10 @@ def canvas(cells="", heads="Lab 1 (70)"):
     return f"Student,ID,Section,{heads}\n  Points Possible,,{maxima}\nAnn Lee,11,A,{cells}\n"
 
 
+def needs_attention(plan):
+    return bool(plan.questions or plan.warnings)
+
+
 def lines(plan):
     return plan.content.decode("utf-8-sig").splitlines()
 
@@ -66,50 +73,34 @@ def lines(plan):
         ("", grade("11", 0, "missing"), "0", False),
         ("", grade("11", 0, "refused"), "0", False),
         ("0", grade("11", 4, "missing"), "10", False),  # a correction by staff
-        ("10", grade("11", 4, "missing"), "10", False),
-        ("17.50", grade("11", 1, "missing"), "17.50", True),
-        ("20.00", grade("11", 8), "20.00", False),
-        ("EX", grade("11", 0, "missing"), "EX", False),
-        ("EX", grade("11", 8), "EX", False),
-        ("17.00", grade("11", 0, "missing"), "17.00", False),
-        ("17.00", grade("11", 0, "refused"), "17.00", False),
-        ("B+", grade("11", 8), "B+", True),
-        ("", grade("11", 0, "broken"), "", True),
-        ("", grade("11", 0, "refused", unmatched=True), "", True),
-        ("", grade("11", 0, "refused", source=""), "", True),
-        ("Needs Grading", grade("11", 0, "missing"), "Needs Grading", True),
-        ("In Progress", grade("11", 0, "missing"), "In Progress", True),
-        ("Needs Grading(9.00)", grade("11", 0, "missing"), "Needs Grading(9.00)", True),
+        ("10", grade("11", 4, "missing"), None, False),
+        ("9", grade("11", 0, "missing"), "0", False),
+        ("17.50", grade("11", 1, "missing"), None, True),
+        ("20.00", grade("11", 8), None, False),
+        ("EX", grade("11", 0, "missing"), None, False),
+        ("EX", grade("11", 8), None, False),
+        ("17.00", grade("11", 0, "missing"), None, False),
+        ("17.00", grade("11", 0, "refused"), None, False),
+        ("B+", grade("11", 8), None, True),
         ("Needs Grading(20.00)", grade("11", 8), "20", False),
         ("In Progress(9.00)", grade("11", 8), "20", False),
-        ("", grade("11", 1, "refused", unmatched=True), "", True),  # a bonus is not the whole grade
-        ("", grade("11", 0, max_points=0), "", True),
-        ("", grade("12", 0, "missing"), "", True),
-        ("", grade("11", 2, tests=[ran("passed"), ran("inconclusive")]), "5", True),
-        ("", grade("11", 2, tests=[ran("passed"), ran("inconclusive", essential=True)]), "", True),
-        ("", grade("11", 2, tests=[ran("passed"), ran("skipped")]), "5", True),
-        ("", grade("11", 0, tests=[ran("failed"), ran("skipped")]), "", True),
-        ("", grade("11", 2, tests=[ran("passed"), ran("skipped", suite="absent")]), "5", False),
-        ("", grade("11", 0, "timed out", tests=[ran("failed"), ran("skipped")]), "0", False),
-        ("", grade("11", 0, "timed out", tests=[ran("skipped")]), "", True),
+        ("", grade("12", 0, "missing"), None, True),
+        ("", grade("11", None, tests=[ran("passed")]), None, False),
+        ("17", grade("11", None), None, False),
     ],
 )
-def test_a_cell_changes_only_for_a_reliable_grade(read, old, given, new, attention):
+def test_a_cell_changes_only_for_a_final_grade(read, old, given, new, attention):
     plan = gradebook_export.plan(read(f"id,Grade,Max Points\n11,{old},20"), result(given), histories=exported(0, 9))
-    assert (lines(plan)[-1], plan.needs_attention) == (f"11,{new},20", attention)
+    assert (lines(plan)[1:], needs_attention(plan)) == ([f"11,{new},20"] if new else [], attention)
 
 
-@pytest.mark.parametrize(
-    ("given", "text"),
-    [
-        (grade("11", 0, "refused"), "0 points"),
-        (grade("11", 0, tests=[ran("skipped")]), "0 points"),
-        (grade("11", 2, "timed out", tests=[ran("passed"), ran("skipped")]), "Timed out"),
-        (grade("11", 9), "Above the"),
-    ],
-)
-def test_a_surprising_grade_is_named(read, given, text):
-    assert gradebook_export.plan(read(canvas()), result(given)).lines[-1].startswith(text)
+def test_a_grade_above_the_maximum_is_named(read):
+    assert gradebook_export.plan(read(canvas()), result(grade("11", 9))).lines[-1] == "Above the maximum: 11"
+
+
+def test_a_roster_that_is_not_fresh_gets_no_file_and_records_no_export(read):
+    plan = gradebook_export.plan(read(canvas()), result(grade("11", 8)), is_fresh=False)
+    assert (plan.content, plan.lines, plan.may_differ, plan.typed.histories["11"].exports) == (b"", [], True, ())
 
 
 def test_the_column_the_scale_and_replaced_grades_are_announced(read):
@@ -136,93 +127,29 @@ def test_only_a_number_that_the_folder_has_exported_is_replaced(read, head, row)
         plan = gradebook_export.plan(
             read(f"{head}\n{row.format(cell)}"), result(grade("11", 8)), histories=exported(6.67)
         )
-        assert (bool(plan.changes), plan.needs_attention) == (cell in own, cell not in own), cell
+        assert (bool(plan.changes), needs_attention(plan)) == (cell in own, cell not in own), cell
 
 
 @pytest.mark.parametrize("cell", ["5", "25", "25.00 %"])
 def test_an_export_is_recognised_after_the_column_has_got_another_maximum(read, cell):
     table = read(f"id,Lab 1 (Percentage)\n11,{cell}")
     plan = gradebook_export.plan(table, result(grade("11", 8)), "Lab 1 (Percentage)", exported(5))
-    assert (lines(plan)[-1], plan.needs_attention) == ("11,100", False)
-
-
-@pytest.mark.parametrize("outcome", ["missing", "refused"])
-@pytest.mark.parametrize(("points", "new"), [(0, "0"), (2, "5")])
-def test_without_work_an_exported_correction_is_replaced_but_a_real_grade_is_questioned(read, outcome, points, new):
-    def plan_after(histories):
-        return gradebook_export.plan(read(canvas("10")), result(grade("11", points, outcome)), histories=histories)
-
-    corrected = plan_after(gradebook_export.plan(read(canvas()), result(grade("11", 4, outcome))).typed.histories)
-    assert (corrected.changes[0].new, corrected.needs_attention) == (new, False)
-    graded = plan_after(gradebook_export.plan(read(canvas()), result(grade("11", 4))).typed.histories)
-    assert (graded.changes, list(graded.typed.questions)) == ([], ["11"])
-    for keeps in (True, False):
-        decided = plan_after({"11": graded.typed.histories["11"].after_decision(graded.typed.comparisons["11"], keeps)})
-        assert (not decided.changes, decided.needs_attention) == (keeps, False)
+    assert (lines(plan)[-1], needs_attention(plan)) == ("11,100", False)
 
 
 def test_a_grade_that_somebody_has_rounded_stays_rounded(read):
     plan = gradebook_export.plan(read(canvas("13")), result(grade("11", 5)), histories=exported(12.5))
-    assert (plan.changes, plan.needs_attention) == ([], False)
+    assert (plan.changes, needs_attention(plan)) == ([], False)
 
 
 def test_the_table_of_tests_has_a_column_for_each_test_and_no_formulas():
     tests = [ran("passed", "a.py::one", "=s"), ran("failed", "a.py::two"), ran("passed", "/hidden/a.py::two")]
-    grades = result(grade("=1;@2", 4, tests=tests), grade("bo", 0, "not built", tests=tests))
+    grades = result(grade("=1;@2", 4, tests=tests), grade("bo", None, "not built", tests=tests))
     assert list(csv.reader(result_files.points_by_test(grades).splitlines())) == [
         ["id", "name", "'=s::one (2)", "a.py::two (2)", "/hidden/a.py::two (2)"],
         ["'=1,@2", "'=1,@2", "2", "0", "2"],
         ["bo", "bo", "", "", ""],
     ]
-
-
-ENGLISH = "Identifier,Full name,Status,Grade,Maximum Grade,Modified\nParticipant 11,Ann,{},,8.00,-"
-GERMAN = "ID,Vollständiger Name,Status,Bewertung,Bestwertung,Geändert\nTeilnehmer/in11,Ann,{},,8.00,-"
-FINNISH = "Tunniste,Koko nimi,Tila,Arviointi,Maksimi,Muokattu\nOsallistuja11,Ann,{},,8.00,-"
-COURSE = (
-    "SID,Quiz,Quiz - Submission Time,Quiz - Lateness (H:M:S),Lab 1,Lab 1 - Submission Time,Lab 1 - Lateness (H:M:S)"
-)
-
-
-@pytest.mark.parametrize("correction", [0, 1])
-@pytest.mark.parametrize(
-    ("text", "is_sure"),
-    [
-        (ENGLISH.format("No submission - Assignment is overdue by: 2 days -  - "), True),
-        (ENGLISH.format("No submission - Extension granted until: 9 March 2026"), False),
-        (ENGLISH.format("Submitted for grading"), False),
-        (ENGLISH.format("Draft (not submitted)"), False),
-        (GERMAN.format("Keine Abgabe"), True),
-        (GERMAN.format("Zur Bewertung abgegeben"), False),
-        (FINNISH.format("Lähetetty arvioitavaksi"), False),
-        ("SID,Total Score,Max Points,Status,Submission ID\n11,,8,Missing", True),
-        ("SID,Total Score,Max Points,Status,Submission ID\n11,,8,Graded,5", False),
-        (f"{COURSE}\n11,3,2026-03-01,00:00:00,,,00:00:00", True),
-        (f"{COURSE}\n11,3,2026-03-01,00:00:00,,2026-03-02,00:00:00", False),
-        ("id,status\n11,Enrolled", True),
-        ("id,status\n11,sent by mail", False),
-    ],
-)
-def test_an_unknown_status_never_means_that_nothing_was_handed_in(read, text, is_sure, correction):
-    plan = gradebook_export.plan(read(text), result(grade("11", correction, "missing")))
-    assert ([each.new for each in plan.changes], plan.needs_attention) == (
-        [str(correction)] if is_sure else [],
-        not is_sure,
-    )
-
-
-def test_a_class_without_any_points_needs_attention(read):
-    assert gradebook_export.plan(
-        read("id\n1\n2"), result(grade("1", 0, "missing"), grade("2", 0, "missing"))
-    ).needs_attention
-
-
-@pytest.mark.parametrize("correction", [0, 1])
-def test_nobody_gets_a_grade_for_missing_work_while_other_work_has_no_row(read, correction):
-    stray = grade("annie", 0, "refused", unmatched=True)
-    plan = gradebook_export.plan(read(canvas()), result(grade("11", correction, "missing"), stray))
-    assert (plan.changes, plan.needs_attention) == ([], True)
-    assert "annie" in plan.lines[1]
 
 
 @pytest.mark.parametrize(
@@ -241,7 +168,7 @@ def test_a_column_is_not_guessed(read, heads, cells, wanted):
     with pytest.raises(BadUsage, match=r"Choose one with --column: 'Lab 1"):
         gradebook_export.column(table, "lab1", wanted)
     plan = gradebook_export.plan(table, result(grade("11", 8)), wanted)
-    assert (plan.column.position, plan.needs_attention) == (None, True)
+    assert (plan.column.position, needs_attention(plan)) == (None, True)
 
 
 @pytest.mark.parametrize(
@@ -342,11 +269,11 @@ def test_a_workbook_keeps_its_title_formulas_and_texts(tmp_path):
     book.save(tmp_path / "class.xlsx")
     grades = result(grade("0011", 5.5), grade("12", 1))
     plan = gradebook_export.plan(roster.read(tmp_path / "class.xlsx"), grades)
-    result_files.write_class(tmp_path, grades, plan)
+    result_files.write_import(tmp_path, plan)
     written = openpyxl.load_workbook(tmp_path / "import.xlsx")["Class"]
     rows[2][2] = 5.5
     assert (list(map(list, written.values)), written["B3"].data_type) == (rows, "s")
-    assert (lines(plan)[1], plan.needs_attention) == ("0011,'=2*3,5.5", True)
+    assert (lines(plan)[1], needs_attention(plan)) == ("0011,'=2*3,5.5", True)
 
 
 @pytest.mark.parametrize("seed", range(100))
@@ -370,19 +297,20 @@ def test_an_export_changes_only_the_grades_that_it_announces(read, seed):
         outcome = rng.choice(["graded", "graded", "missing", "refused", "broken"])
         histories |= exported(3.5, 0, 7, student=f"0{number}")
         points = rng.randrange(17) / 2
-        grades[f"0{number}"] = grade(f"0{number}", points if outcome == "graded" else 0.0, outcome)
+        grades[f"0{number}"] = grade(f"0{number}", {"graded": points, "broken": None}.get(outcome, 0), outcome)
     text, separator = io.StringIO(), rng.choice(",;")
     csv.writer(text, delimiter=separator).writerows([head, *([row[name] for name in head] for row in before)])
 
     plan = gradebook_export.plan(read(text.getvalue()), result(*grades.values()), histories=histories)
 
-    changes = {change.student: change for change in plan.changes}
+    changes = {change.grade.id: change for change in plan.changes}
     separator = "," if key == "Username" else separator  # Blackboard
     after = csv.DictReader(io.StringIO(plan.content.decode("utf-8-sig"), newline=""), delimiter=separator)
     written = {row[key]: row for row in after}
     for old in before:
         given, change = grades.get(old[key]), changes.pop(old[key], None)
         new = written.get(old[key], old)
+        assert (old[key] in written) == bool(change) or not given
         assert new.items() <= (old | ({lab: change.new} if change else {})).items()
         if given and given.outcome == "graded" and old[lab] in ("", "-", "3.50", "0", "007"):
             assert float(new[lab].replace(",", ".")) == given.points * maximum / 8

@@ -1,4 +1,4 @@
-"""Work for other choices, work with a missing lab, and doubtful zeros. `Office` checks the three laws throughout."""
+"""Work for other choices, work with a missing lab, and doubtful zeros. `Office` checks the laws throughout."""
 
 import json
 import os
@@ -21,8 +21,8 @@ from labs.grade.output import summary
 from labs.grade.running import grader
 from labs.grade.running.job import GradingResult
 from labs.support.files import copy_all
-from tests.grade.classes import events, journal
-from tests.grade.office import GOOD, NAMES, OUT, claim, column, write
+from tests.grade.classes import events
+from tests.grade.office import GOOD, NAMES, OUT, claim, column, edit_journal, imported, write
 
 GRADE = f"grade class {OUT} --roster list.csv"
 
@@ -34,10 +34,6 @@ def make_class(**claims):
         write(Path("class", name), GOOD)
         if chosen is not None:
             claim(f"class/{name}", **chosen)
-
-
-def exported():
-    return [line.partition(",")[2] for line in Path("out/import.csv").read_text().splitlines()[1:]]
 
 
 def runs():
@@ -55,10 +51,10 @@ def test_a_class_of_another_edition_is_not_tested_until_staff_name_it(office, ha
     assert "To grade: 2" in office.lab(answer("the handout's choices", said))
     said = office.lab(f"{GRADE} {option}", 3)
     assert said.count("Please decide") == 1
-    assert (runs(), exported(), column(), column("outcome")) == ([], ["", ""], ["", ""], ["held", "held"])
+    assert (runs(), column(), column("outcome")) == ([], ["", ""], ["held", "held"])
     office.lab(answer("the handout's choices", said))
     office.lab("grade class --out out")
-    assert exported() == ["10", "10"]
+    assert column() == ["10", "10"]
 
 
 def test_the_first_command_can_be_repeated_with_the_forgotten_course(office):
@@ -67,7 +63,7 @@ def test_the_first_command_can_be_repeated_with_the_forgotten_course(office):
     Path("course.toml").write_text("[points]\nviewservice = 20\n")
     office.points_today = [8, 6, 4, 2]
     office.lab(f"{GRADE} --course course.toml")
-    assert exported() == ["20"]
+    assert column() == ["20"]
 
 
 def test_a_folder_from_another_checkout_gets_the_edition_of_this_one(office):
@@ -85,9 +81,9 @@ def test_a_folder_from_another_checkout_gets_the_edition_of_this_one(office):
 def test_one_odd_claim_neither_stops_the_class_nor_chooses_rules(office):
     make_class(ann={}, bob={}, cem={"edition": "mit2015"}, dan=None)
     said = office.lab(GRADE, 3)
-    assert said.index("mit2015") < said.index("10 of 10")
+    assert said.index("mit2015") < said.index("tests passed")
     assert "--edition" not in said
-    assert exported() == ["10", "10", "", "10"]
+    assert column() == ["10", "10", "", "10"]
 
 
 def test_staff_accept_a_difference_once(office):
@@ -95,7 +91,7 @@ def test_staff_accept_a_difference_once(office):
     office.follow(office.lab(GRADE, 3))
     make_class(ann=None, bob={"points": {"lab1": 500, "lab2": 7}}, cem={"points": {"lab1": 500}, "essential": False})
     office.lab(GRADE, 3)
-    assert exported() == ["10", "10", ""]
+    assert column() == ["10", "10", ""]
 
 
 def test_a_regrade_for_new_points_needs_no_further_answer(office):
@@ -106,7 +102,7 @@ def test_a_regrade_for_new_points_needs_no_further_answer(office):
     office.lab("regrade out --points --course course.toml")
     make_class(ann={}, bob={})
     office.lab(GRADE)
-    assert exported() == ["20", "20"]
+    assert column() == ["20", "20"]
 
 
 @pytest.mark.parametrize(
@@ -137,13 +133,10 @@ def test_an_autograder_gives_a_result_despite_other_choices(office):
 
 def forget_comparisons():
     """Turn the journal into one of release 0.7.0."""
-    lines = [
-        json.dumps(event) + "\n" for event in journal(Path("out")) if event["event"] not in ("compared", "accepted")
-    ]
-    Path("out/journal.jsonl").write_text("".join(lines))
+    edit_journal(lambda event: event["event"] not in ("compared", "accepted"))
 
 
-def test_results_from_the_wrong_edition_count_only_after_a_regrade(office):
+def test_results_from_the_wrong_edition_are_asked_about(office):
     make_class(ann=None)
     office.wrong_tests = [0]
     office.lab(GRADE)
@@ -151,9 +144,9 @@ def test_results_from_the_wrong_edition_count_only_after_a_regrade(office):
     office.wrong_tests = []
     claim("class/ann", edition="mit2015")
     said = office.lab(f"{GRADE} --edition mit2015", 3)
-    assert "ann: from 6 to no grade" in said
+    assert column() == ["6"], "it was exported"
     office.lab(answer("the handout's choices", said))
-    assert exported() == ["10"]
+    assert column() == ["10"]
 
 
 def write_lab3(folder, source="import lab2_kvpaxos"):
@@ -205,16 +198,16 @@ def test_a_zero_for_a_skeleton_or_refused_work_waits_for_staff(office):
     office.stack.enter_context(patch("tests.grade.office.read", lambda files: idle if files.name == "bob" else GOOD))
     said = office.lab(GRADE, 3)
     assert "Please decide: bob: the graded files are the unchanged skeleton" in said
-    assert (column(), exported()) == (["10", "0", "0"], ["10", "", ""])
+    assert (column(), imported()) == (["10", "", ""], [["ann", "10"]])
     office.follow(said, 3)
-    assert exported() == ["10", "", "0"]
+    assert column() == ["10", "", "0"]
     office.lab("regrade out --accept zero")
     office.lab(GRADE)
-    assert exported() == ["10", "0", "0"]
+    assert column() == ["10", "0", "0"]
     assert "unchanged skeleton" in column("note")[1]
     forget_comparisons()
     office.lab("grade --out out")
-    assert exported() == ["10", "0", "0"]
+    assert column() == ["10", "0", "0"]
 
 
 def test_the_notice_about_older_results_stays_until_all_tests_have_run_again(office, monkeypatch):

@@ -12,6 +12,7 @@ import pytest
 
 from labs.grade import record_hand_ins
 from labs.support.exit_status import BadUsage
+from tests.grade import laws
 from tests.grade.office import DUE, GOOD, OUT, WEAK, column, write
 
 DUE_DATE = datetime(2026, 3, 2, 23, 59)
@@ -23,8 +24,8 @@ HEADINGS = (
 TIME = "%A, %d %B %Y, %I:%M %p"
 
 
-def imported(separator=","):
-    return list(csv.DictReader(Path("out/import.csv").read_text("utf-8-sig").splitlines(), delimiter=separator))
+def imported():
+    return laws.table("import.csv")
 
 
 # --- Moodle ----------------------------------------------------------------------------------------------------------
@@ -116,41 +117,43 @@ def test_a_0_reaches_a_student_who_has_a_comment(office):
     moodle = Moodle(Participant("Ann"), bo := Participant("Bo", None), Participant("Cy", None))
     moodle.save(bo, comment="Where is it?")
     moodle.download()
-    office.lab(GRADE)
+    office.confirmed(GRADE)
+    office.fresh_import()
     assert moodle.upload() == [100, 0, 0]
     moodle.download()
     assert "0 grades go" in office.lab(GRADE)
-    assert [row["Grade"] for row in imported()] == ["100.00", "0.00", "0.00"]
+    assert imported() == []
 
 
 def test_a_bonus_gives_the_maximum_and_can_be_taken_back(office):
     moodle = Moodle(Participant("Ann", WEAK))
     moodle.download()
     office.lab(GRADE)
-    assert "Exported as the maximum" in office.lab("regrade out --student 11 --add 50% --reason bonus")
-    assert moodle.upload() == [100]
+    office.lab("regrade out --student 11 --add 50% --reason bonus")
     moodle.download()
     assert "Exported as the maximum, because Moodle's worksheet takes no more: Ann (11)" in office.lab(GRADE)
+    assert moodle.upload() == [100]
     office.lab("regrade out --student 11 --add 0 --reason bonus")
+    moodle.download()
+    office.lab(GRADE)
     assert moodle.upload() == [60]
 
 
 def test_a_second_import_needs_a_fresh_worksheet(office):
+    """Moodle would skip a row whose record is newer than the worksheet."""
     moodle = Moodle(Participant("Ann"), Participant("Bo"))
     moodle.download()
-    assert "fresh" not in office.lab(GRADE)
+    assert "export the roster again" not in office.lab(GRADE)
     moodle.upload()
-    warning = "Moodle skips the new grade of Bo (12). Then repeat your lab grade with a fresh worksheet"
-    assert warning in office.lab("regrade out --student 12 --add -1 --reason style")
-    assert warning in office.lab(GRADE)
-    assert moodle.upload() == [100, 100]
+    for line in ("regrade out --student 12 --add -1 --reason style", GRADE):
+        assert ("export the roster again" in office.lab(line), imported()) == (True, [])
     moodle.download()
-    assert "fresh" not in office.lab(GRADE)
-    assert moodle.upload() == [100, 90]
+    assert "export the roster again" not in office.lab(GRADE)
+    assert (moodle.upload(), len(imported())) == ([100, 90], 1)
 
 
-@pytest.mark.parametrize(("answer", "cell"), [("keep", ""), ("replace", "100")])
-def test_locked_grades_are_one_question(office, answer, cell):
+@pytest.mark.parametrize(("answer", "cells"), [("keep", ["100"]), ("replace", ["100"] * 3)])
+def test_locked_grades_are_one_question(office, answer, cells):
     ann, bo = Participant("Ann", is_locked=True), Participant("Bo", is_locked=True)
     moodle = Moodle(ann, bo, Participant("Cy"), Participant("Di", grade=100, is_locked=True))
     moodle.download()
@@ -159,8 +162,8 @@ def test_locked_grades_are_one_question(office, answer, cell):
     assert "Please decide: 11, 12: Moodle skips a grade that is overridden or locked" in said
     assert "--column" not in said
     office.lab(f"regrade out --gradebook {answer}")
-    office.lab(GRADE)
-    assert [row["Grade"] for row in imported()] == [cell, cell, "100", "100.00"]
+    office.fresh_import()
+    assert [row["Grade"] for row in imported()] == cells
     bo.is_locked = False
     moodle.download()
     office.lab(GRADE)
@@ -224,7 +227,7 @@ def test_a_fresh_worksheet_shows_that_the_download_is_old(office, monkeypatch, d
     office.lab(f"{GRADE} {due}")
     ann.late = timedelta(hours=-1)
     moodle.download()
-    assert "shows a newer upload of 11, but the files are the same" in office.lab(GRADE, 3)
+    assert "11: the roster shows a newer upload, but the files are the same" in office.lab(GRADE, 3)
     timing = json.loads(Path("out/results.json").read_text())["submissions"][0]["timing"]
     assert timing["handed_in"] == "2026-02-27 23:59", "the old files keep their time"
     ann.code = GOOD
@@ -258,7 +261,7 @@ def test_no_time_zone_changes_a_grade_without_a_question(office, seed):
     moodle.download(hours_ahead=rng.choice([-6, -3, 1, 6, 13]))
     said = office.lab(f"{GRADE} {DUE}", None)
     for name, days, expected in zip(column("id"), column("days_late"), right, strict=True):
-        assert days == expected or f"Please decide: {name}: the attempt" in said
+        assert days == expected or laws.seen()[name].points is None
     assert ("Please decide" in said) == ("zone of your profile" in said)
     moodle.download()
     office.lab(GRADE)
@@ -283,7 +286,7 @@ def test_one_answer_accepts_the_times_if_the_due_date_differs_from_moodles(offic
     Moodle(*students).download()
     office.lab(f"{GRADE} {DUE}")
     said = office.lab("regrade out --due '2026-03-03 23:59'", 3)
-    assert ("--accept times" in said, column()) == (True, ["10", "10", "8"])
+    assert ("--accept times" in said, column()) == (True, ["10", "", ""])
     office.lab("regrade out --accept times")
     office.lab(GRADE)
     assert (column(), column("days_late")) == (["10", "10", "8"], ["0", "0", "2"])
@@ -335,16 +338,16 @@ GERMAN = (
     ("can_change", "time", "status", "cells"),
     [
         ("Ja", "Montag, 9. März 2026, 15:08", 0, ["100", "2026-03-09 15:08"]),
-        ("Nein", "-", 3, ["", "-"]),
-        ("Kyllä", "maanantai, 9. maaliskuuta 2026, 15:08", 3, ["", "maanantai, 9. maaliskuuta 2026, 15:08"]),
+        ("Nein", "-", 3, []),
+        ("Kyllä", "maanantai, 9. maaliskuuta 2026, 15:08", 3, []),
     ],
 )
 def test_a_translated_worksheet_has_the_same_rules(office, can_change, time, status, cells):
     write(Path("class/Ann_11_assignsubmission_file"), GOOD)
     Path("list.csv").write_text(GERMAN.format(can_change, time))
     office.lab(GRADE, status)
-    (row,) = imported()
-    assert ([row["Bewertung"], row["Zuletzt geändert"]], "Kommentar" in row) == (cells, False)
+    assert [cell for row in imported() for cell in (row["Bewertung"], row["Zuletzt geändert"])] == cells
+    assert not any("Kommentar" in row for row in imported())
 
 
 def test_an_assignment_without_points_is_refused(office):
@@ -368,7 +371,7 @@ def test_moodles_gradebook_gets_no_other_grades_and_no_empty_cells(office):
         "First name,Last name,Assignment: Lab 1 (Real),Quiz (Real),Last downloaded from this course\n"
         "Ann,Lee,-,5.00,1799\nBo,Ray,7.00,4.00,1799\n"
     )
-    assert "Prefer the assignment's grading worksheet" in office.lab(f"{GRADE} --column 'Lab 1'")
+    assert "Prefer the assignment's grading worksheet" in office.lab(f"{GRADE} --column 'Lab 1'", 3)
     assert [list(row.values()) for row in imported()] == [["Ann", "Lee", "10", "1799"]]
 
 
@@ -388,7 +391,7 @@ def canvas(*cells, title="Lab 1 (70)", team=""):
 def test_a_cell_that_canvas_ignores_is_asked_about(office, cell, title, text):
     write(Path("class/student_101_50001_lab"), GOOD)
     said = office.lab(canvas(cell, title=title), 3)
-    assert (text in said, "Empty it" in said, len(imported())) == (True, False, 1)
+    assert (text in said, "Empty it" in said, len(imported())) == (True, False, 0)
 
 
 @pytest.mark.parametrize(("name", "status"), [("red", 3), ("labgroup7", 3), ("student", 0)])
@@ -397,14 +400,16 @@ def test_canvas_cannot_give_two_grades_to_a_group(office, name, status):
     office.lab(canvas("", "", team="Red"))
     said = office.lab("regrade out --student 102 --add -1 --reason absent", status)
     assert ("Assign Grades to Each Student Individually" in said) == bool(status)
-    assert [row["Lab 1 (70)"] for row in imported()[1:]] == ([] if status else ["10", "9"])
+    assert office.fresh_import(status)[1:] == ([] if status else ["10", "9"])
 
 
-def test_a_kept_number_cannot_differ_from_that_of_a_group_in_canvas(office):
+@pytest.mark.parametrize("cell", ["5", "EX"])
+def test_an_import_does_not_reach_the_cell_of_a_partner_through_the_group(office, cell):
     write(Path("class/red_101_50001_lab"), GOOD)
-    office.lab(canvas("", "5", team="Red"), 3)
-    assert "Each Student Individually" in office.lab("regrade out --student 102 --gradebook keep", 3)
-    assert [row["Lab 1 (70)"] for row in imported()[1:]] == ["5"]
+    assert "Each Student Individually" in office.lab(canvas("", cell, team="Red"), 3)
+    assert imported() == []
+    office.lab("regrade out --student 102 --gradebook keep", 3)
+    assert office.fresh_import(3) == []
 
 
 def test_staff_learn_that_canvas_may_deduct_again(office):

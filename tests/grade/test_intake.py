@@ -347,13 +347,13 @@ def test_of_two_submissions_for_one_student_neither_is_graded(tmp_path: Path, ot
 
 @pytest.mark.parametrize("own", ["4711", "Participant 4711"])
 @pytest.mark.parametrize("other", ["eve 4711", "4711.0"])
-def test_a_name_that_only_contains_an_id_does_not_harm_that_student(tmp_path: Path, own: str, other: str) -> None:
+def test_a_name_that_only_contains_an_id_replaces_no_work(tmp_path: Path, own: str, other: str) -> None:
     file = roster(tmp_path, "Identifier", "Participant 4711", "Participant 4712")
     for name in (own, other):
         submission(tmp_path / "class" / name)
     found = {entry.id: entry for entry in find_submissions.find(inherited_course(), [tmp_path / "class"], file)}
-    assert (found["4711"].source, found["4711"].refused) == (tmp_path / "class" / own, "")
-    assert "has no row for this submission" in found[other].refused
+    assert (found["4711"].source, found["4711"].unmatched) == (None, True)
+    assert "there are 2 submissions for this student" in found["4711"].refused
 
 
 def test_a_student_with_the_id_of_another_as_name_keeps_the_own_row(tmp_path: Path) -> None:

@@ -1,12 +1,11 @@
 """A fresh export lacks the columns that staff have added. That withdraws nothing, and changes nobody's identity."""
 
-import csv
 from pathlib import Path
 
 import pytest
 
 from labs.support.exit_status import BadUsage
-from tests.grade.office import DUE, GOOD, OUT, WEAK, column, write
+from tests.grade.office import DUE, GOOD, OUT, WEAK, column, imported, write
 
 GRADE = f"grade class {OUT} --roster list.csv"
 
@@ -19,18 +18,15 @@ def points():
     return dict(zip(column("id"), column(), strict=True))
 
 
-def exported():
-    return list(csv.reader(Path("out/import.csv").read_text("utf-8-sig").splitlines()))
-
-
 def test_teams_outlast_fresh_lists_in_which_students_come_and_go(office):
     write(Path("class/1"), GOOD)
     class_list("id,name,Team", "1,Ann,red", "2,Bo,red", "3,Cy,red")
     office.lab(GRADE)
     class_list("id,name", "4,Di", "2,Bo", "1,Ann")
-    assert "because list.csv has no such column: 'Team'" in office.lab(f"{GRADE} --dry-run")
-    office.lab(GRADE)
-    assert exported() == [["id", "name", "viewservice"], ["4", "Di", "0"], ["2", "Bo", "10"], ["1", "Ann", "10"]]
+    assert "because list.csv has no such column: 'Team'" in office.lab(f"{GRADE} --dry-run", 3)
+    office.confirmed(GRADE)
+    office.fresh_import()
+    assert imported() == [["4", "Di", "0"], ["2", "Bo", "10"], ["1", "Ann", "10"]]
     class_list("id,name", "3,Cy", "1,Ann", "2,Bo", "4,Di")
     office.lab(GRADE)
     write(Path("mailed/3"), WEAK)
@@ -46,8 +42,8 @@ def test_an_empty_column_dissolves_the_teams_for_good(office, heading):
     office.lab(GRADE)
     for lines in ([f"id,{heading}", "1,", "2,"], ["id", "1", "2"]):
         class_list(*lines)
-        assert "Kept" not in office.lab(GRADE)
-        assert points() == {"1": "10", "2": "0"}
+        assert "Kept" not in office.lab(GRADE, 3)
+        assert points() == {"1": "10", "2": ""}
 
 
 def test_a_new_student_does_not_get_the_team_of_a_namesake_who_has_left(office):
@@ -55,7 +51,7 @@ def test_a_new_student_does_not_get_the_team_of_a_namesake_who_has_left(office):
     class_list("id,name,team", "1,Ann,red", "2,Bo,red")
     office.lab(GRADE)
     class_list("id,name", "1,Ann", "3,Bo")
-    office.lab(GRADE, None)
+    office.confirmed(GRADE)
     assert points()["3"] == "0"
 
 
@@ -66,22 +62,22 @@ def test_students_keep_their_work_without_the_column_of_their_logins(office, hea
     write(Path(f"class/{prefix}ann-l"), GOOD)
     write(Path(f"class/{prefix}bor"), WEAK)
     class_list(f"id,name,{heading}", "1,Ann,ann-l", "2,Bo,bor", "3,Cy,cyf")
-    office.lab(GRADE)
+    office.confirmed(GRADE)
     ids = column("id")
     class_list("id,name", "4,Di", "3,Cy", "2,Bo", "1,Ann")
-    for _ in range(2):
-        office.lab(GRADE)
+    office.confirmed(GRADE)
+    office.lab(GRADE)
     write(Path(f"late/{prefix}cyf"), GOOD)
     office.lab("grade late --out out")
     assert sorted(column("id")) == sorted([*ids, "4"])
-    assert exported()[1:] == [["4", "Di", "0"], ["3", "Cy", "10"], ["2", "Bo", "6"], ["1", "Ann", "10"]]
+    assert office.fresh_import() == ["0", "10", "6", "10"]
 
 
 def test_logins_may_be_written_as_students_give_them(office):
     for login in ("annl", "BoR"):
         write(Path(f"class/lab-1-{login}"), GOOD)
     class_list("id,GitHub", "1,@annl", "2,https://github.com/bor/", "3,none", "4,none", "5,")
-    office.lab(GRADE)
+    office.confirmed(GRADE)
     class_list("id", *"12345")
     office.lab(GRADE)
     assert column() == ["10", "10", "0", "0", "0"]
@@ -101,7 +97,9 @@ def test_names_roles_extensions_and_times_stay(office):
     class_list("id", "1", "9")
     said = office.lab(GRADE, 3)
     assert (said.count("Please decide"), questions) == (2, 2)
-    assert (column("name"), exported()[0]) == (["Ann"], ["id", "viewservice"])
+    office.lab("regrade out --student 1 --accept grade")
+    office.fresh_import()
+    assert (column("name"), imported()) == (["Ann"], [["1", "10"]])
 
 
 def test_paths_stay_and_do_not_stand_in_the_way_of_mailed_work(office):
@@ -131,7 +129,7 @@ def test_the_groups_of_a_worksheet_stay_with_a_gradebook_but_its_status_does_not
     assert points() == {"11": "10", "12": "10"}
     class_list(WORKSHEET, rows[0], rows[1].format("Blue"))
     office.lab(GRADE, None)
-    assert points() == {"11": "10", "12": "0"}
+    assert points() == {"11": "10", "12": ""}
 
 
 GRADEBOOK = ("First name,Last name,ID number", "Ann,Lee,S1", "Bo,Ray,S2", "Cy,Fox,S3", "Sam,Kim,S4")
@@ -146,10 +144,10 @@ def test_namesakes_stop_nobody_else(office):
     from_moodle("Ann Lee_11", "Bo Ray_12", "Sam Kim_14", "Sam Kim_15")
     class_list(*GRADEBOOK, "Sam,Kim,S5")
     assert "grading worksheet" in office.lab(GRADE, 3)
-    assert [row[-1] for row in exported()[1:]] == ["10", "10", "", "", ""]
+    assert [row[-2:] for row in imported()] == [["S1", "10"], ["S2", "10"]]
     Path("class/Sam Kim_15_assignsubmission_file").rename("left")
     class_list(*GRADEBOOK)
-    office.lab(GRADE)
+    office.confirmed(GRADE)
     assert (points()["S4"], points()["Ann Lee"], "Sam Kim" in points()) == ("10", "10", False)
 
 
@@ -159,11 +157,11 @@ def test_a_namesake_who_joins_changes_no_id_and_no_grade(office):
     office.lab(GRADE)
     before = points()
     class_list(GRADEBOOK[0], "Sam,Kim,S5", *GRADEBOOK[1:])
-    office.lab(GRADE)
+    office.confirmed(GRADE)
     assert points() == before | {"S5": "0"}
     write(Path("late/Sam Kim_15_assignsubmission_file"), WEAK)
     office.lab("grade late --out out", 3)
-    assert [row[-1] for row in exported()[1:]] == ["", "10", "10", "10", "10"]
+    assert points() == before | {"S5": "", "15": ""}
 
 
 @pytest.mark.parametrize("heading", ["github_username", "GitHub"])
@@ -173,7 +171,7 @@ def test_the_logins_of_reviewers_are_not_taken_for_those_of_the_authors(office, 
         write(Path(f"class/lab-1-{login}"), code)
     class_list(f"id,reviews,{heading}", "1,bor,annl", "2,cyf,bor", "3,annl,cy-f")
     office.lab(f"grade class {OUT} --roster list.csv", 3)
-    assert column()[:3] == ["10", "6", "0"]
+    assert column()[:3] == ["10", "6", ""]
 
 
 def test_no_column_of_logins_is_guessed(office):

@@ -14,7 +14,7 @@ from labs.grade.ledger import counted_hand_in, deadlines
 from labs.grade.ledger.facts import Deadline
 from labs.grade.running import grader, progress
 from labs.support.exit_status import BadUsage
-from tests.grade.office import DUE, GOOD, OUT, WEAK, Code, column, hand_in, write
+from tests.grade.office import DUE, GOOD, OUT, WEAK, Code, column, edit_journal, hand_in, write
 
 
 def test_a_fall_ends_the_output_and_its_command_undoes_it(office):
@@ -111,12 +111,16 @@ def test_the_choices_of_an_earlier_release_stay_but_need_attention(office, monke
         old_rules.setattr(counted_hand_in, "objection", lambda *_: None)
         for path, code in {"a/lee_7_50001_lab": WEAK, "b/7": GOOD, "c/lee_7_50001_lab": WEAK}.items():
             hand_in(office, path, code)
-    events = [*map(json.loads, Path("out/journal.jsonl").read_text().splitlines())]
-    for work in (work for event in events for work in event.get("works", ())):
-        del work["platform"], work["attempt"], work["labs"], work["part"]
+
+    def edit(event):
+        for work in event.get("works", ()):
+            del work["platform"], work["attempt"], work["labs"], work["part"]
+
+    edit_journal(edit)
     both = [{"student": "7", "reason": reason, "points": -1, "out_of": 10} for reason in ("late", "Late")]
-    events.append({"event": "corrected", "adjustments": both, "time": 0})
-    Path("out/journal.jsonl").write_text("".join(f"{json.dumps(event)}\n" for event in events))
+    with Path("out/journal.jsonl").open("a") as file:
+        file.write(json.dumps({"event": "corrected", "adjustments": both, "time": 0}) + '\n{"event": "listed"}\n')
+    office.run("grade --out out")  # the files show these corrections now
     shutil.rmtree("out/hand-ins")
     assert office.lab(f"grade c {OUT}", 3).count("Please decide") == 2
     assert column() == ["4"]
@@ -164,7 +168,7 @@ def test_late_work_without_a_time_needs_attention(office):
 def test_an_attempt_past_the_limit_does_not_hide_one_in_time(office):
     write(Path("class/Lab_ann_attempt_2026-03-01-12-00-00_lab"), WEAK)
     said = hand_in(office, "class/Lab_ann_attempt_2026-03-09-12-00-00_lab", GOOD, f"{DUE} --late-days 3", status=3)
-    assert column() == ["0"]
+    assert column() == [""]
     office.follow(said)
     office.lab(f"grade class {OUT}")
     assert column() == ["6"]

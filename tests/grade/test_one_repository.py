@@ -20,7 +20,7 @@ from labs.grade.running.known_hand_ins import KnownHandIns
 from labs.support.exit_status import BadUsage
 from labs.update.release import CHECKSUM_FILE, write_checksums
 from tests.commands import lab
-from tests.grade.office import DUE, GOOD, OUT, WEAK, Code, column, write
+from tests.grade.office import DUE, GOOD, OUT, WEAK, Code, column, totals, write
 from tests.grade.test_times import commit
 
 ANN = Path("class/ann")
@@ -203,7 +203,7 @@ def test_a_copy_of_the_given_solution_is_not_taken_for_work(office):
         before = column()
         shutil.copytree(ANN / "lab1_pbservice", LAB1, dirs_exist_ok=True)
         office.lab(GRADE, 3)
-    assert column() == before != ["10", "10"]
+    assert (before, totals()) == (["6", ""], ["6", "10"])
     office.lab("regrade out --accept zero", 3)
     office.lab(re.search("take these points away: lab (.*)", office.lab("grade --out out", 3))[1], 3)
     assert column() == [before[0], "0"]
@@ -339,7 +339,7 @@ def test_a_handout_that_an_earlier_release_refused_does_not_become_late(office):
     with patch.object(lab_search, "work_folder", lambda _, tree: tree):
         office.lab(GRADE, None)
     assert "has no time" in office.lab(COLLECT, 3)
-    assert column() == ["10"]
+    assert (totals(), column("days_late")) == (["10"], [""])
 
 
 def test_an_older_skeleton_is_recognised_even_in_a_conflicted_list(office):
@@ -356,5 +356,6 @@ def test_an_older_skeleton_is_recognised_even_in_a_conflicted_list(office):
 def test_work_that_the_list_calls_a_skeleton_gets_its_points(office):
     solve()
     write_checksums(ANN)
-    office.lab(GRADE, None)
+    office.lab(GRADE, 3)
+    office.lab("regrade out --student ann --accept zero")
     assert column() == ["10"]

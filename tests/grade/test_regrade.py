@@ -335,7 +335,7 @@ def test_a_lab_2_that_is_graded_cannot_use_the_reference_that_lab_3_borrows(tmp_
 
 def test_other_users_cannot_read_the_file_for_gradescope(tmp_path: Path) -> None:
     """It is written while servers run, and contains the seed."""
-    result_files.write_gradescope(tmp_path / "out", grade(entry("a", 0)), tmp_path / "results.json")
+    result_files.write_autograder_result(tmp_path / "results.json", grade(entry("a", 0)), "")
     assert (tmp_path / "results.json").stat().st_mode & 0o077 == 0
 
 
@@ -420,6 +420,7 @@ def test_students_see_no_details_of_a_test_that_was_repeated_after_the_hidden_on
     grader = new_grader(tmp_path)
     grader._hidden, grader._stage, grader._board = {tmp_path / "hidden"}, GradingStage.UNCLEAR, Mock()
     grader._runs, grader._began = {"x": PlannedRun([WORK], [A_TEST], 0.0, needs_repeated_passes=True)}, {"x": 0.0}
+    grader._versions = {"x": {"a": ""}}
     failed = msgspec.structs.replace(entry("a", 0), status="failed", message="a secret", logs={"vs": "a secret"})
     grader.finish(WORK, GradingResult("graded", "", [failed], 1.0), 0)
     assert b"secret" not in msgspec.json.encode(grader._receiver.save.call_args.args)

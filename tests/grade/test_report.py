@@ -12,7 +12,8 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from labs.grade.ledger.grades import ClassResult, Grade
-from labs.grade.output import result_files
+from labs.grade.ledger.suggested_commands import CommandBuilder
+from labs.grade.output import class_page, result_files
 from tests.grade.test_regrade import entry
 
 
@@ -27,7 +28,8 @@ def test_any_text_can_be_written_and_read(words: str) -> None:
     with TemporaryDirectory() as folder:
         out = Path(folder)
         result_files.write_student(out, grade)
-        result_files.write_class(out, ClassResult(1, "lab1", 1, 2, "all", [], [grade]))
+        result = ClassResult(1, "lab1", 1, 2, "all", [], [grade])
+        result_files.write_class(out, result, class_page.page(result, [], CommandBuilder(out)))
         assert json.loads((out / "results.json").read_text())["submissions"][0]["note"] == words
         table = (out / "grades.csv").read_bytes().decode()
         assert [len(row) for row in csv.reader(io.StringIO(table, newline=""))] == [10, 10]

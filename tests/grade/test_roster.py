@@ -127,7 +127,6 @@ def test_canvas_gets_only_the_rows_and_the_column_of_our_grades(tmp_path: Path) 
     table = roster.read(written(tmp_path / "class.csv", CANVAS))
     assert rows(with_points(table, result(**{"101": 90, "102": 87.5, "103": 0}))) == [
         ["Student", "ID", "SIS User ID", "SIS Login ID", "Section", "Lab 1 (4711)"],
-        ["", "", "", "", "", "Manual Posting"],
         ["    Points Possible", "", "", "", "", "100.00"],
         ["Lee, Ann", "101", "u0101", "alee", "CS 240", "90"],
         ["O'Neil, Zoé", "103", "u0103", "zoneil", "CS 240", "0"],
@@ -137,7 +136,7 @@ def test_canvas_gets_only_the_rows_and_the_column_of_our_grades(tmp_path: Path) 
 def test_canvas_gets_a_new_column_if_it_is_not_clear_which_one_is_meant(tmp_path: Path) -> None:
     text = CANVAS.replace("Lab 2 (4712)", "Lab 1 report (4712)")
     found = rows(with_points(roster.read(written(tmp_path / "class.csv", text)), result(alee=90)))
-    assert [row[5] for row in found] == ["lab1", "", "100", "90"]
+    assert [row[5] for row in found] == ["lab1", "100", "90"]
 
 
 def test_lab_1_is_not_lab_10(tmp_path: Path) -> None:
@@ -150,15 +149,15 @@ def test_moodle_gets_its_worksheet_with_the_grades_and_without_the_comments(tmp_
     found = rows(with_points(roster.read(written(tmp_path / "class.csv", WORKSHEET)), result(**{"102": 87.5})))
     before = list(csv.reader(io.StringIO(WORKSHEET)))
     before[2][4] = "87.5"
-    assert found == [row[:-1] for row in before]
+    assert found == [before[0][:-1], before[2][:-1]]
 
 
 def test_a_spreadsheet_gets_back_its_separator_encoding_and_decimal_comma(tmp_path: Path) -> None:
     table = roster.read(written(tmp_path / "class.csv", PLAIN, ";", "cp1252"))
     found = rows(with_points(table, result(**{"102": 87.5})), ";")
-    assert found[:3] == [["id", "name", "lab1"], ["101", "Ann Lee", ""], ["102", "Bo Müller", "87,5"]]
+    assert found == [["id", "name", "lab1"], ["102", "Bo Müller", "87,5"]]
     table = roster.read(written(tmp_path / "class.txt", PLAIN, "\t", "utf-16"))
-    assert rows(with_points(table, result()), "\t", "utf-16")[2] == ["102", "Bo Müller", ""]
+    assert rows(with_points(table, result(**{"102": 80})), "\t", "utf-16")[1] == ["102", "Bo Müller", "80"]
 
 
 @pytest.mark.parametrize("name", ["Bo Müller_999_assignsubmission_ X", "Eve_\uff11\uff10\uff11_assignsubmission_ X"])

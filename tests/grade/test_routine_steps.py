@@ -21,7 +21,7 @@ def graded(office):
     Path("in/dee.7z").write_bytes(b"7z")
     Path("class.csv").write_text("id,viewservice\nann,\nbob,\ncy,EX\ndee,\n")
     office.lab(f"grade in {OUT} {DUE} --roster class.csv", 3)
-    shutil.copy("out/import.csv", "class.csv")
+    Path("class.csv").write_text("id,viewservice\nann,10\nbob,10\ncy,EX\ndee,\n")
     office.lab("regrade out --student bob --add -1 --reason style", 3)
     said = office.lab("grade in --out out --roster class.csv", 3)
     assert all(text in said for text in OLD_NEWS), said
@@ -36,7 +36,7 @@ def test_a_correction_prints_only_what_it_has_changed(graded, options):
     Path("fix.csv").write_text("id,add,reason\nann,-2,style\n")
     said = graded.lab(f"regrade out {options}", 3)
     assert [text for text in OLD_NEWS if text in said] == []
-    for text in ("ann: from 10 to 8", "to undo:", "To upload: out/import.csv", "--roster", "are open: dee."):
+    for text in ("ann: from 10 to 8", "to undo:", "lab grade --out out --roster class.csv", "are open for dee."):
         assert text in said
     assert "Please decide: dee" in graded.lab(re.search("To see all: lab (.*)", said)[1], 3)
 
@@ -44,13 +44,12 @@ def test_a_correction_prints_only_what_it_has_changed(graded, options):
 def test_a_correction_that_is_not_exported_says_why(graded):
     said = graded.lab("regrade out --student cy --add -2 --reason style", 3)
     assert "Left unchanged (excused): cy keeps EX" in said
-    assert "import.csv" not in said
 
 
 def test_the_last_answer_leaves_no_reminder(graded):
     said = graded.lab("regrade out --accept zero")
-    assert [text for text in (*OLD_NEWS, "To see all", "their grade already") if text in said] == []
-    assert "To upload: out/import.csv" in said
+    assert [text for text in (*OLD_NEWS, "To see all", "their results already") if text in said] == []
+    assert "export the roster again" in said
 
 
 def test_a_new_question_is_asked_in_full(graded):

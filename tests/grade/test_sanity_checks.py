@@ -1,4 +1,4 @@
-"""The slips of tired staff, and the advice that they follow. `Office.lab` checks the three laws for each command."""
+"""The slips of tired staff, and the advice that they follow. `Office.lab` checks the laws for each command."""
 
 from datetime import datetime
 from pathlib import Path
@@ -8,7 +8,7 @@ import pytest
 from labs.grade import grade_command
 from labs.support.exit_status import BadUsage
 from tests.grade import platforms
-from tests.grade.office import DUE, GOOD, OUT, WEAK, column, hand_in, write
+from tests.grade.office import DUE, GOOD, OUT, WEAK, column, hand_in, totals, write
 from tests.grade.platforms import Upload
 
 
@@ -59,7 +59,7 @@ def test_the_due_date_of_the_last_lab_needs_attention_in_a_new_folder(office, st
         write(Path(attempt("class", student, day)), GOOD)
     for _ in range(2):
         said = office.lab(f"grade class {OUT} {DUE}", 3)
-        assert "Every attempt with a time is late" in said
+        assert ("every attempt with a time is late" in said, set(column())) == (True, {""})
     office.follow(said)
     office.lab(f"grade class {OUT} {DUE}")
 
@@ -126,7 +126,7 @@ def test_an_old_export_does_not_break_up_a_team_on_gradescope(office, was_graded
         office.lab(f"grade old {OUT}")
     office.lab(f"grade new {OUT}")
     office.lab(f"grade old {OUT}", status)
-    assert column() == ["10", "10"]
+    assert totals() == ["10", "10"]
 
 
 @pytest.mark.parametrize("roster", ["", "--roster list.csv"])
@@ -152,7 +152,7 @@ def test_mailed_work_keeps_the_teams_of_gradescope(office, roster, student, day,
 
 def test_mail_with_a_wrong_name_leaves_no_student_behind(office):
     Path("list.csv").write_text("id\nann\nbo\n")
-    hand_in(office, "class/ann", GOOD, f"{DUE} --roster list.csv")
+    hand_in(office, "class/ann", GOOD, f"{DUE} --roster list.csv", 3)
     hand_in(office, "mailed/my-lab", GOOD, "--handed-in 2026-03-03", 3)
     Path("mailed/my-lab").rename("mailed/bo")
     office.lab(f"grade mailed {OUT} --handed-in 2026-03-03")
@@ -175,12 +175,12 @@ def test_a_team_whose_members_are_graded_alone_can_be_named(office):
     write(Path("class/bo"), WEAK)
     hand_in(office, "class/ann", GOOD, "--roster list.csv", 3)
     office.lab("regrade out --team red --add -1 --reason style", 3)
-    assert column() == ["9", "5"]
+    assert (totals(), column()) == (["9", "5"], ["", ""])
 
 
 def test_mail_of_the_next_lab_does_not_become_late_work(office):
     Path("list.csv").write_text("id\nann\nbo\n")
-    hand_in(office, "class/ann", GOOD, f"{DUE} --roster list.csv")
+    hand_in(office, "class/ann", GOOD, f"{DUE} --roster list.csv", 3)
     write(Path("mailed/bo"), GOOD, package="lab2_kvpaxos")
     with pytest.raises(BadUsage, match="use a new --out"):
         office.lab("grade mailed --out out --handed-in 2026-03-20")
@@ -223,7 +223,8 @@ def test_no_advice_names_a_team_that_is_gone(office):
 
 def test_an_undo_names_the_grades_that_it_cannot_bring_back(office):
     Path("list.csv").write_text("id\nann\nbo\n")
-    hand_in(office, attempt("class", "ann", 1), GOOD, "--roster list.csv")
+    hand_in(office, attempt("class", "ann", 1), GOOD, "--roster list.csv", 3)
+    office.lab("regrade out --accept zero")
     write(Path(attempt("class", "bo", 2)), GOOD)
     assert "No command brings back the earlier grade of bo." in hand_in(office, attempt("class", "ann", 2), WEAK)
 
@@ -244,22 +245,22 @@ def test_a_journal_that_has_lost_lines_is_refused(office, lost):
         office.lab("regrade out --hand-ins")
 
 
-def test_a_fresh_class_list_without_the_submissions_is_refused(office):
-    Path("list.csv").write_text("id\nann\n")
+def test_a_fresh_roster_needs_no_submissions(office):
+    Path("list.csv").write_text("id,team\nann,\n")
     hand_in(office, "class/ann", GOOD, "--roster list.csv")
-    with pytest.raises(BadUsage, match="Name their folder or download"):
-        office.lab("grade --out out --roster list.csv")
-    assert column() == ["10"]
+    Path("list.csv").write_text("id,team\nann,red\nbo,red\ncy,\n")
+    assert office.fresh_import(3) == ["10", "10"]
+    assert column() == ["10", "10", ""]
 
 
 def test_a_list_of_paths_takes_away_only_the_work_that_it_has_named(office):
     write(Path("class/ann"), GOOD)
     write(Path("class/cy"), GOOD)
     Path("list.csv").write_text("id,path\nann,class/ann\nbo,\ncy,class/cy\n")
-    office.lab(f"grade {OUT} --roster list.csv")
+    office.lab(f"grade {OUT} --roster list.csv", 3)
     hand_in(office, "mailed/bo", WEAK, status=None)
     Path("list.csv").write_text("id,path\nann,class/ann\nbo,\ncy,\n")
-    office.lab(f"grade {OUT} --roster list.csv", None)
+    office.confirmed(f"grade {OUT} --roster list.csv")
     assert column() == ["10", "6", "0"]
 
 

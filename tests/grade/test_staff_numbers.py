@@ -12,7 +12,7 @@ from labs.grade.ledger.facts import Graded
 from labs.grade.ledger.grades import Correction
 from labs.grade.ledger.journal import Journal
 from labs.support import jsonlines
-from tests.grade.office import DUE, GOOD, OUT, WEAK, Code, column, hand_in
+from tests.grade.office import DUE, GOOD, OUT, WEAK, Code, column, hand_in, imported
 
 ANN = "regrade out --student ann"
 
@@ -24,10 +24,6 @@ def answer(office, said, label):
 def grade_with_cell(office, cell, status=0, options=""):
     Path("list.csv").write_text(f"id,viewservice\nann,{cell}\n")
     return office.lab(f"grade class {OUT} --roster list.csv {options}", status)
-
-
-def exported():
-    return Path("out/import.csv").read_text().splitlines()[1].removeprefix("ann,")
 
 
 @pytest.mark.parametrize(
@@ -94,18 +90,19 @@ def test_a_fresh_undo_raises_no_question_but_is_only_for_its_hand_in(office):
 
 
 def test_exported_points_of_a_student_without_work_can_be_undone(office):
-    def grade_with(cell):
-        Path("list.csv").write_text(f"id,viewservice\nann,{cell}\nbo,\n")
-        hand_in(office, "class/bo", GOOD, "--roster list.csv")
+    def grade_with(cell, status=0):
+        Path("list.csv").write_text(f"id,viewservice\nann,{cell}\nbo,10\n")
+        hand_in(office, "class/bo", GOOD, "--roster list.csv", status)
+        return imported()
 
-    grade_with("")
+    grade_with("", 3)
+    office.lab(f"{ANN} --accept zero")
     _, undo = office.run(f"{ANN} --add 5 --reason oral")
-    grade_with(5)
-    office.follow(undo)
-    assert exported() == "0"
+    assert grade_with("") == [["ann", "5"]]
+    office.follow(re.search("to undo: .*", undo)[0])
+    assert grade_with(5) == [["ann", "0"]]
     grade_with(0)
-    grade_with(5)  # this one was typed
-    assert exported() == "5"
+    assert grade_with(5) == [], "this one was typed"
 
 
 @pytest.mark.parametrize("decision", ["keep", "replace"])
@@ -127,12 +124,12 @@ def test_the_same_table_of_corrections_again_is_no_answer(office):
 def test_a_kept_number_stays_and_is_questioned_again_when_the_grade_changes(office):
     hand_in(office, "class/ann", WEAK)
     assert "the gradebook has 8" in grade_with_cell(office, 8, 3, "--dry-run")
-    answer(office, grade_with_cell(office, 8, 3), "to keep 8")
+    answer(office, grade_with_cell(office, 8, 3), "to leave the gradebook as it is")
     grade_with_cell(office, "8.00")
     said = hand_in(office, "class/ann", GOOD, status=3)
-    assert (exported(), column()) == ("8.00", ["10"])
-    answer(office, said, "to export 10")
-    assert exported() == "10"
+    assert (imported(), column()) == ([], [""])
+    answer(office, said, "to export the grade here")
+    assert office.fresh_import() == ["10"]
     grade_with_cell(office, 9, 3)
     office.lab("regrade out --gradebook replace")
 
@@ -140,9 +137,9 @@ def test_a_kept_number_stays_and_is_questioned_again_when_the_grade_changes(offi
 def test_an_earlier_grade_that_staff_have_typed_back_is_questioned(office):
     hand_in(office, "class/ann", GOOD)
     hand_in(office, "class/ann", WEAK)
-    for cell, status, result in [(10, 0, "6"), (6, 0, "6"), (10, 3, "10")]:
+    for cell, status, result in [(10, 0, [["ann", "6"]]), (6, 0, []), (10, 3, [])]:
         grade_with_cell(office, cell, status)
-        assert exported() == result
+        assert imported() == result
 
 
 def test_a_journal_with_whole_grades_gets_both_questions(office):
@@ -155,9 +152,9 @@ def test_a_journal_with_whole_grades_gets_both_questions(office):
     header = next(line for line in file.read_text().splitlines() if json.loads(line)["event"] == "opened")
     file.write_text(f"{header}\n")
     for grade in grades:
-        corrected = replace(grade, points=grade.points + 1, corrections=[Correction(1, "appeal")])
+        corrected = replace(grade, points=grade.total + 1, corrections=[Correction(1, "appeal")])
         jsonlines.append(file, Graded(corrected, 1.0))
     answer(office, office.run("grade --out out")[1], "to remove it")
     grade_with_cell(office, 8, 3)
     grade_with_cell(office, 7)
-    assert exported() == "10"
+    assert office.fresh_import() == ["10"]

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.grade import platforms
+from tests.grade import laws, platforms
 from tests.grade.office import DUE, GOOD, OUT, WEAK, column, write
 
 GRADE = f"{OUT} {DUE} --roster list.csv"
@@ -36,7 +36,7 @@ def questions(said):
     """Return the students of each question, after checking that the class page has as many."""
     asked = re.findall(r"(?m)^Please decide: (.+?): ", said)
     page = Path("out/index.html").read_text()
-    assert len(re.findall(r"(?s)<p><a [^\n]*\n<br><span class=\"soft\">", page)) == len(asked)
+    assert len(re.findall(r'<p><a [^\n]*\n<p class="answer">', page)) == len(asked)
     return asked
 
 
@@ -118,7 +118,7 @@ def test_staff_choose_once_among_different_uploads(office, platform):
     uploads = [("ann", PUNCTUAL, WEAK), ("bo", datetime(2026, 3, 2), GOOD)]
     download(platform, "class", *uploads)
     said = office.lab(f"grade class {GRADE}", 3)
-    assert (column(), questions(said)) == (["6", "10", "0"], ["100, 101, 102"])
+    assert (column(), questions(said)) == (["", "", ""], ["100, 101, 102"])
     office.follow(said)
     download(platform, "again", *uploads)
     for name in ("class", "again"):
@@ -138,11 +138,12 @@ def test_each_question_about_a_team_is_asked_once(office, team):
     write(Path("class/ann_LATE_1_50001_lab"), GOOD)
     assert office.lab(f"grade class {GRADE} --dry-run", 3).count("Please decide") == 2
     said = office.lab(f"grade class {GRADE}", 3)
-    assert questions(said) == ["1, 2, 3"] * 3  # the time, the extension, and the number in the gradebook
+    assert questions(said) == ["1, 2, 3"] * 2  # the time and the extension
+    laws.fill_in_times("2026-03-02 20:00")
+    said = office.follow(re.search("fill in .*", said)[0], 3)
+    assert questions(said) == ["1, 2, 3"]  # the number in the gradebook
     assert (f"--team {shlex.quote(team)} --gradebook keep" in said) == team.isprintable()
-    for label in ("if it was on time", "to change nothing", "to export 10"):
-        office.follow(re.search(f"{label}: .*", said)[0], None)
-    office.lab("grade --out out")
+    office.follow(re.search("to export the grade here: .*", said)[0])
 
 
 def test_refused_work_and_a_correction_of_a_team_are_one_question_each(office):
@@ -154,7 +155,7 @@ def test_refused_work_and_a_correction_of_a_team_are_one_question_each(office):
     write(Path("class/a"), GOOD)
     said = office.lab(f"grade {OUT} --roster list.csv", 3)
     assert questions(said) == ["ann, bo", "cy, di"]
-    assert ("--student" in said.partition("grades have changed")[0], said.count("The earlier ones got")) == (False, 1)
+    assert ("--student" in said.partition("grades have changed")[0], said.count("the files have changed")) == (False, 1)
 
 
 def test_a_question_about_one_member_stays_personal(office):
@@ -172,7 +173,7 @@ def test_a_former_partner_gets_the_own_time_back(office):
     download(platforms.blackboard, "class", ("bo", PUNCTUAL, GOOD), ("ann", LATE, GOOD))
     office.lab(f"grade class {GRADE}")
     download(platforms.blackboard, "class", ("bo", PUNCTUAL, GOOD), ("ann", LATE, GOOD), team="")
-    office.lab(f"grade class {GRADE}")
+    office.confirmed(f"grade class {GRADE}")
     assert column() == ["8", "10", "0"]
 
 

@@ -1,6 +1,5 @@
 """Every time has a source, no sign of lateness is overlooked, and staff and students can see why."""
 
-import json
 import os
 import re
 import shutil
@@ -10,11 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from labs.grade import record_hand_ins
 from labs.grade.intake.platforms import brightspace
 from labs.support.exit_status import BadUsage
 from tests.grade import platforms
-from tests.grade.office import DUE, GOOD, OUT, WEAK, column, hand_in, write
+from tests.grade.office import DUE, GOOD, OUT, WEAK, column, edit_journal, hand_in, totals, write
 from tests.grade.platforms import Upload
 
 IN_TIME, LATE = datetime(2026, 3, 2, 12), datetime(2026, 3, 4, 9, 14)
@@ -27,11 +25,13 @@ def text_of(page):
 
 def as_an_earlier_release():
     """Remove from the journal what c6dd3a33b did not record."""
-    events = [json.loads(line) for line in Path("out/journal.jsonl").read_text().splitlines()]
-    for work in (work for event in events for work in event.get("works", ())):
-        del work["other_labs"]
-    kept = [event for event in events if event["event"] not in ("collected", "listed")]
-    Path("out/journal.jsonl").write_text("".join(f"{json.dumps(event)}\n" for event in kept))
+
+    def edit(event):
+        for work in event.get("works", ()):
+            del work["other_labs"]
+        return event["event"] not in ("collected", "listed", "cells", "accepted")
+
+    edit_journal(edit)
 
 
 # --- commits ---------------------------------------------------------------------------------------------------------
@@ -61,7 +61,7 @@ def test_a_commit_after_the_due_date_needs_attention(office, form):
         shutil.rmtree("class/ann")
     said = office.lab(f"grade {source} {OUT} {DUE}", 3)
     assert "its last commit is from 2026-03-04 09:14, after the due date" in said
-    assert (column()[0], column("days_late")[0]) == ("10", "")
+    assert (column()[0], column("days_late")[0]) == ("", "")
     office.follow(said)
     assert column()[0] == "8"
 
@@ -139,8 +139,8 @@ def test_another_time_for_the_same_files_needs_attention(office):
     """The student may have uploaded them again, or the first worksheet was that of the last lab."""
     from_moodle(office, [Upload("ann", 1, IN_TIME, GOOD)])
     said = from_moodle(office, [Upload("ann", 1, LATE, GOOD)], 3)
-    assert column() == ["10"]
-    office.follow(said)
+    assert (column(), totals()) == ([""], ["10"])
+    office.follow(re.search("if the second is right: .*", said)[0])
     assert column() == ["8"]
 
 
@@ -175,7 +175,7 @@ def test_a_time_in_doubt_is_not_punctual(office, edit, question):
 def test_an_extension_in_the_worksheet_is_asked_about(office):
     status = '"Submitted - Extension granted until: Thursday, 5 March 2026, 11:59 PM"'
     said = from_moodle(office, [Upload("ann", 1, LATE, GOOD)], 3, ("Submitted", status))
-    assert column() == ["8"]
+    assert (column(), totals()) == ([""], ["8"])
     office.follow(said)
     assert column() == ["10"]
 
@@ -253,37 +253,6 @@ def test_pages_and_dry_runs_show_why(office):
 def test_an_extension_with_the_wrong_year_needs_attention(office):
     hand_in(office, "class/ann", GOOD, f"{DUE} --handed-in 2026-03-04")
     assert "ends before the due date" in office.lab("regrade out --student ann --extension 2025-03-09", 3)
-
-
-def test_nobody_gets_0_before_a_download_from_after_their_due_date(office, monkeypatch):
-    def at(day):
-        monkeypatch.setattr(record_hand_ins, "now", lambda: datetime(2026, 3, day, 12).timestamp())
-
-    def exported():
-        return Path("out/import.csv").read_text().splitlines()[2], column()[1]
-
-    Path("list.csv").write_text("id\nann\nbo\ncy\n")
-    write(Path("class/cy"), WEAK)
-    at(4)
-    hand_in(office, "class/ann", GOOD, f"{DUE} --roster list.csv")
-    assert exported() == ("bo,0", "0")
-    assert "whose due date has passed" in office.lab("regrade out --student bo --extension 2026-03-06", 3)
-    assert exported() == ("bo,", "")
-    assert "You have no grade yet. Your work is due 2026-03-06 23:59." in text_of("students/bo.html")
-    at(8)
-    hand_in(office, "mailed/cy", GOOD, "--handed-in 2026-03-02", 3)
-    assert column()[1] == ""
-    assert "bo: from no grade to 0 of 10" in office.lab(f"grade class {OUT}")
-    assert exported() == ("bo,0", "0")
-
-
-def test_a_0_of_an_earlier_release_during_an_extension_needs_attention(office):
-    Path("list.csv").write_text("id\nann\nbo\n")
-    hand_in(office, "class/ann", GOOD, f"{DUE} --roster list.csv")
-    office.lab("regrade out --student bo --extension 2099-01-15")
-    as_an_earlier_release()
-    status, said = office.run("grade --out out")
-    assert (status, "bo: from 0 to no grade" in said) == (3, True)
 
 
 def test_a_time_that_an_earlier_release_could_not_read_only_raises_a_question(office, monkeypatch):

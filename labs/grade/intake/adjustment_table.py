@@ -33,6 +33,7 @@ HEADINGS: Final = {
     "handed in": HAND_IN_TIME_HEADINGS,
     "add": ("add", "add points", "points to add", "correction", "adjustment"),
     "reason": ("reason", "reasons", "grund"),
+    "graded attempt": ("graded attempt",),
 }
 """The meaning of each column that we read, with its usual names."""
 _HEADING_KEYWORDS: Final = {
@@ -40,6 +41,7 @@ _HEADING_KEYWORDS: Final = {
     "handed in": r"\bhand|submi|turned|upload|receiv|abgabe|\blate|^(date|time)$",
     "add": r"\badd\b|point|\bpts|bonus|penalt|deduct|adjust|correct|punkte|percent",
     "reason": r"reason|\bwhy\b",
+    "graded attempt": r"graded attempt",
 }
 """For each meaning, the words that suggest that a column with an unknown heading has this meaning."""
 _MIN_SIMILARITY: Final = 0.75

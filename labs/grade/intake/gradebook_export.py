@@ -1,26 +1,27 @@
-"""Write the points into the roster, so that the gradebook can import it. Every changed grade is announced."""
+"""Make the file that a gradebook imports.
+
+Invariant: it has a row only for a final grade that the roster does not show yet, and each such row is announced.
+"""
 
 import re
 from collections.abc import Iterator, Mapping
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from labs.grade.intake import spreadsheet
 from labs.grade.intake.export_cells import (
     Cells,
     CellUpdate,
-    SkipReason,
     decide,
-    lacks_verdicts,
-    unreliable,
 )
 from labs.grade.intake.manual_grades import ManualGrades
+from labs.grade.intake.platforms.list_format import GradedRow
 from labs.grade.intake.points_column import Column, column, is_blank, new_column
 from labs.grade.intake.roster import IdIndex, Roster, canonical_id
 from labs.grade.intake.spreadsheet import Row
+from labs.grade.ledger.decisions import answer_for
 from labs.grade.ledger.export_history import CellHistory
-from labs.grade.ledger.grades import ClassResult, Grade
+from labs.grade.ledger.grades import ClassResult, Grade, Question
 from labs.support.exit_status import BadUsage
-from labs.support.text import truncate_middle
 
 __all__ = ["CellUpdate", "Column", "ExportPlan", "column", "plan"]
 
@@ -30,105 +31,107 @@ class ExportPlan(NamedTuple):
 
     column: Column
     content: bytes
-    """The CSV file."""
+    """The CSV file. Empty if there is nothing to import."""
     workbook: bytes
-    """Empty unless the roster is a workbook."""
+    """Empty unless the roster is a workbook, and there is something to import."""
     changes: list[CellUpdate]
+    """The final grades that the roster does not show."""
     lines: list[str]
     """Plain text for the terminal."""
-    needs_attention: bool
+    warnings: list[str]
+    """Doubts about the roster or the column."""
+    questions: dict[str, Question]
+    """For each grade that would be final if the gradebook took it."""
     typed: ManualGrades
     table: Roster
     rows: dict[str, Row]
-    """The row of each student who has a grade, by id."""
+    """The row of each student, by id."""
     exported: set[str]
-    """The students whose cell has their grade after this export."""
-    old_list_advice: str
-    """What staff must know if they have not just exported the roster."""
-    may_be_skipped: bool
-    """Whether the platform skips some grades if an earlier export was imported. `old_list_advice` names them."""
-
-
-_ROUTINE_REASONS: Final = (
-    SkipReason.EXCUSED,
-    SkipReason.NO_WORK,
-    SkipReason.AWAITED,
-    SkipReason.TYPED,
-    SkipReason.NOT_TAKEN,
-)
-"""These need no attention, unless there is a question about them."""
-_OLD_LIST_ADVICE: Final = (
-    "The roster is from an earlier command. If grades were typed into the gradebook since then, grade again with a "
-    "fresh --roster before you import."
-)
+    """The students whose cell has their grade, or gets it with an import."""
+    may_differ: bool
+    """Whether the gradebook may lack a final grade, by the roster or by the files that were written since."""
 
 
 def plan(
-    table: Roster, result: ClassResult, wanted: str | None = None, histories: Mapping[str, CellHistory] | None = None
+    table: Roster,
+    result: ClassResult,
+    wanted: str | None = None,
+    histories: Mapping[str, CellHistory] | None = None,
+    is_fresh: bool = True,
 ) -> ExportPlan:
-    """Return the roster with the points in the column `wanted`, or else in the lab's column.
+    """Return the export of the final grades into the column `wanted`, or else into the lab's column.
 
     If the column is unclear, a new one is added. The tests have run by now, so it is too late to refuse.
     `histories` has the earlier exports of each student. Without them, every number in the column counts as typed.
+    There is a file only if the roster `is_fresh`. An older one does not show what staff have typed or imported since.
     """
-    grades, strays, ungraded = _by_line(table, [each for each in result.submissions if not each.dropped])
+    grades, without_row, ungraded = _by_line(table, [each for each in result.submissions if each.is_student])
     table = table.as_given
-    problems = []
+    warnings = []
     try:
         target = column(table, result.lab, wanted)
     except BadUsage as error:
         target = new_column(table, result.lab)
-        problems.append(f"No existing column is written, because {error}")
-    if names := [each.name_and_id for each in strays]:
-        problems.append(f"Not exported, as the roster has no row for it: {', '.join(names)}")
+        warnings.append(f"no existing column is written, because {error}")
     if ungraded:
-        problems.append(f"Left unchanged (there is no grade yet. Run lab grade): {'; '.join(ungraded)}")
-    typed = ManualGrades(table, target, histories or {})
-    cells = decide(table, target, typed, grades, bool(strays))
-    changes = cells.changes
-    lines = list(_lines(table, target, result, cells))
-    problems += _left_unchanged(cells, are_routine=False)
-    problems += _doubts(list(grades.values()))
-    has_other_grades = typed.questions or any(not is_blank(each.old) for each in changes)
+        warnings.append(f"the folder lacks these students of the roster. Run lab grade: {'; '.join(ungraded)}")
+    typed = ManualGrades(table, target, histories or {}, is_fresh)
+    cells = decide(table, target, typed, grades)
+    has_other_grades = typed.questions or any(not is_blank(each.old) for each in cells.changes)
     if has_other_grades and (own := _empty_own_column(table, result.lab)) not in ("", target.name):
-        problems.append(f"{target.name!r} has other grades already, and {own!r} is empty. Is --column right?")
-    if len({question.answer for question in typed.questions.values()}) > 1:
-        lines.append("To give one answer about all numbers in the gradebook, leave out --student or --team below.")
-    content, workbook = _files(table, target, cells, result)
-    advice = table.writer.old_list_advice(truncate_middle("; ".join(each.name_and_id for each in cells.regraded)))
+        warnings.append(f"{target.name!r} has other grades already, and {own!r} is empty. Is --column right?")
+    lines = list(_announcement(table, target, result, cells, histories or {})) if is_fresh else []
+    lines += [f"Left unchanged ({why.value}): {'; '.join(students)}" for why, students in cells.kept.items()]
+    content, workbook = _files(table, target, cells.changes, result) if is_fresh and cells.changes else (b"", b"")
     return ExportPlan(
         target,
         content,
         workbook,
-        changes,
-        lines + problems,
-        needs_attention=bool(problems or typed.questions),
+        cells.changes,
+        lines,
+        warnings,
+        questions=typed.questions | {each.id: _about_row(each) for each in without_row if each.points is not None},
         typed=typed,
         table=table,
         rows={grades[row.line].id: row for row in table.student_rows if row.line in grades},
         exported={each.grade.id for each in cells.exported},
-        old_list_advice=advice or _OLD_LIST_ADVICE,
-        may_be_skipped=bool(advice and cells.regraded),
+        may_differ=bool(cells.changes) or not all(_was_exported(each, typed.histories) for each in cells.exported),
     )
 
 
-def _lines(table: Roster, target: Column, result: ClassResult, cells: Cells) -> Iterator[str]:
-    """Yield what the export does. None of this needs attention."""
+def _was_exported(graded: GradedRow, histories: Mapping[str, CellHistory]) -> bool:
+    """Whether the last export of a student had this number."""
+    exports = histories.get(graded.grade.id, CellHistory()).exports
+    return bool(exports) and exports[-1].number == graded.number
+
+
+def _about_row(grade: Grade) -> Question:
+    text = "the roster has no row for this work. Add one, and repeat your lab grade"
+    return Question("gradebook", text, [answer_for(grade.id, "if it needs none", "--accept grade")], "no row")
+
+
+def _announcement(
+    table: Roster, target: Column, result: ClassResult, cells: Cells, histories: Mapping[str, CellHistory]
+) -> Iterator[str]:
+    """Yield what an import of the file does."""
     yield _summary(target, result, cells.changes)
+    if not cells.changes:
+        return
     if target.position is None and table.writer.new_column_advice:
         yield table.writer.new_column_advice
     for each in cells.changes:
         if not is_blank(each.old):
-            yield f"Replaced for {each.student}: {each.old} -> {each.new}"
-    yield from _left_unchanged(cells, are_routine=True)
-    yield from _surprises(table, cells)
-    yield from table.writer.notes(cells.exported)
-
-
-def _left_unchanged(cells: Cells, are_routine: bool) -> Iterator[str]:
-    for why, students in cells.kept.items():
-        if (why in _ROUTINE_REASONS) == are_routine:
-            yield f"Left unchanged ({why.value}): {'; '.join(students)}"
+            yield f"Replaced for {each.grade.name_and_id}: {each.old} -> {each.new}"
+    changed = {each.line for each in cells.changes}
+    written = [each for each in cells.exported if each.row.line in changed]
+    if repeated := sum(_was_exported(each, histories) for each in written):
+        yield (
+            f"An earlier file to import had {repeated} of these grades, too. If you have imported that file, this "
+            "roster is out of date, so export it again."
+        )
+    if names := [each.grade.name_and_id for each in written if each.grade.total > each.grade.max_points]:
+        yield f"{table.writer.above_maximum}: {'; '.join(names)}"
+    yield from table.writer.notes(written)
 
 
 def _empty_own_column(table: Roster, lab: str) -> str:
@@ -140,33 +143,6 @@ def _empty_own_column(table: Roster, lab: str) -> str:
     if own.position is None or not all(is_blank(row.cells[own.position]) for row in table.student_rows):
         return ""
     return own.name
-
-
-def _surprises(table: Roster, cells: Cells) -> list[str]:
-    """Name the grades that follow the rules, but that staff may not expect.
-
-    A grade above the maximum is named even if its cell does not change, because the cell may have the maximum already.
-    """
-    changed = {each.line for each in cells.changes}
-    written = [each.grade for each in cells.exported if each.row.line in changed]
-    exported = [each.grade for each in cells.exported]
-    surprises = {
-        "0 points, as the work could not be used (see the remarks)": [
-            grade for grade in written if grade.outcome != "missing" and not grade.points and not grade.has_results
-        ],
-        "Timed out, so only the finished tests count": [grade for grade in written if grade.outcome == "timed out"],
-        table.writer.above_maximum: [grade for grade in exported if grade.points > grade.max_points],
-    }
-    return [f"{text}: {'; '.join(each.name_and_id for each in grades)}" for text, grades in surprises.items() if grades]
-
-
-def _doubts(grades: list[Grade]) -> Iterator[str]:
-    """Yield the reasons to distrust the grades that are exported."""
-    low = [grade.name_and_id for grade in grades if lacks_verdicts(grade) and not unreliable(grade)]
-    if low:
-        yield f"May be too low, as some tests were inconclusive or have no result: {'; '.join(low)}"
-    if len(grades) > 1 and not any(grade.points or grade.outcome == "held" for grade in grades):
-        yield "Nobody has any points. Check that you have graded the right submissions and the right lab"
 
 
 def _summary(target: Column, result: ClassResult, changes: list[CellUpdate]) -> str:
@@ -181,7 +157,7 @@ def _summary(target: Column, result: ClassResult, changes: list[CellUpdate]) -> 
 
 
 def _by_line(table: Roster, grades: list[Grade]) -> tuple[dict[int, Grade], list[Grade], list[str]]:
-    """Return the grade for each line of the list, the work that belongs to no line, and the ids without a grade."""
+    """Return the grade for each line of the list, the work that belongs to no line, and the ids that have no grade."""
     ids = table.folder_ids([grade.id for grade in grades])
     index = IdIndex((name, line) for line, name in ids.items())
     exact = set(ids.values())
@@ -201,33 +177,28 @@ def _by_line(table: Roster, grades: list[Grade]) -> tuple[dict[int, Grade], list
 # --- the files -------------------------------------------------------------------------------------------------------
 
 
-def _files(table: Roster, target: Column, decided: Cells, result: ClassResult) -> tuple[bytes, bytes]:
+def _files(table: Roster, target: Column, changes: list[CellUpdate], result: ClassResult) -> tuple[bytes, bytes]:
     """Return the CSV file and the workbook."""
-    cells = {each.line: each.new for each in decided.changes}
-    with_grade = {each.row.line for each in decided.exported} | decided.confirmed
-    sheet = table.sheet
+    cells = {each.line: each.new for each in changes}
+    sheet, maximum_row = table.sheet, table.writer.maximum_row()
+    rows = [sheet.rows[0], *([maximum_row] if maximum_row else []), *(table.rows_by_line[line] for line in cells)]
     position = target.position
     if position is None:
         position = len(table.head)
-        cells = cells | {sheet.rows[0].line: target.name}
-        if maximum_row := table.writer.maximum_row():
+        cells[sheet.rows[0].line] = target.name
+        if maximum_row:
             cells[maximum_row.line] = f"{result.max_points:g}"
-    content = table.writer.write(list(_rows(table, position, cells, with_grade)), position)
+    content = table.writer.write([_written(table, row, position, cells) for row in rows], position)
     workbook = spreadsheet.as_workbook(sheet, position, cells, table.student_columns) if sheet.workbook else b""
     return content, workbook
 
 
-def _rows(table: Roster, position: int, cells: dict[int, str], with_grade: set[int]) -> Iterator[list[str]]:
-    without_grade = {row.line for row in table.student_rows} - with_grade
-    for row in [table.sheet.rows[0], *table.rows]:
-        written = list(_with_names_as_text(table, row))
-        if position == len(written):  # a new column
-            written.append("")
-        written[position] = cells.get(row.line, written[position])
-        if row.line not in without_grade:
-            yield written
-        elif neutral := table.writer.without_grade(written, position):
-            yield neutral
+def _written(table: Roster, row: Row, position: int, cells: dict[int, str]) -> Row:
+    written = list(_with_names_as_text(table, row))
+    if position == len(written):  # a new column
+        written.append("")
+    written[position] = cells.get(row.line, written[position])
+    return Row(row.line, written)
 
 
 def _with_names_as_text(table: Roster, row: Row) -> Iterator[str]:

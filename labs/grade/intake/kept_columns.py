@@ -7,7 +7,8 @@ Only the columns about the student are kept: ids, name, role, team, path and ext
 and grades would be out of date. The time of a hand-in needs no memory, because the journal has it.
 """
 
-from collections import Counter, defaultdict
+import hashlib
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from os.path import abspath, relpath
 from pathlib import Path, PurePath
@@ -25,7 +26,8 @@ from labs.grade.intake.column_headings import (
     TEAM_HEADINGS,
     key,
 )
-from labs.grade.intake.roster import Roster, loose_id
+from labs.grade.intake.joined_tables import AddedCells, JoinedTables
+from labs.grade.intake.roster import Roster, loose_id, unique_places
 from labs.grade.intake.submission_owners import login_in, name_key
 from labs.grade.ledger.facts import Work
 from labs.support.exit_status import BadUsage
@@ -65,21 +67,41 @@ class Memory(msgspec.Struct):
     """The folder to which the paths are relative."""
     overrides_groups: bool = False
     """Whether staff have added teams to a list that has a platform's own, such as the groups in Moodle's worksheet."""
+    joined: dict[str, AddedCells] = {}
+    """What further tables have added to the newest roster. The key is its `checksum`, as lines mean nothing without."""
 
 
-def read(file: Path, out: Path, works: Mapping[str, Work], sources: Sequence[Path] = ()) -> Roster:
-    """Read a roster, and add the columns that only the earlier lists of the folder `out` had. Raises `BadUsage`.
+def read(tables: JoinedTables, out: Path, works: Mapping[str, Work], sources: Sequence[Path] = ()) -> Roster:
+    """Read a new roster, and add the columns that only the earlier lists of the folder `out` had. Raises `BadUsage`.
 
     `works` is the work of each student in that folder. If a command names `sources`, it is not about other places, so
     the paths from earlier lists that lead elsewhere are left out.
     """
-    memory = _stored(out) if file == out / ROSTER_FILE else remember(out, works)
-    return _completed(roster.read(file), memory, sources)
+    return _completed(_with_cells(roster.read(tables.file), tables.added), remember(out, works), sources)
 
 
-def read_copy(out: Path) -> Roster:
+def read_copy(out: Path, sources: Sequence[Path] = ()) -> Roster:
     """Like `read`, for the folder's copy of its newest roster."""
-    return read(out / ROSTER_FILE, out, {})
+    memory = _stored(out)
+    return _completed(_copy(out, memory, sources), memory, sources)
+
+
+def checksum(file: Path) -> str:
+    """Return the key of a roster in `Memory.joined`."""
+    return hashlib.sha256(file.read_bytes()).hexdigest()
+
+
+def _copy(out: Path, memory: Memory, sources: Sequence[Path] = ()) -> Roster:
+    """Return the folder's copy of its newest roster, with the cells of the tables that came with it."""
+    added = dict(memory.joined.get(checksum(out / ROSTER_FILE), {})) if memory.joined else {}
+    for heading, cells in added.items():
+        if key(heading) == "path":
+            added[heading] = {line: path for line, path in cells.items() if _is_among(Path(path), sources)}
+    return _with_cells(roster.read(out / ROSTER_FILE), added)
+
+
+def _with_cells(table: Roster, added: AddedCells) -> Roster:
+    return table.with_columns(added) if added else table
 
 
 def remember(out: Path, works: Mapping[str, Work]) -> Memory:
@@ -87,7 +109,7 @@ def remember(out: Path, works: Mapping[str, Work]) -> Memory:
     if not (out / ROSTER_FILE).is_file():
         return Memory()
     old = _stored(out)
-    given = roster.read(out / ROSTER_FILE)
+    given = _copy(out, old)
     table = _completed(given, old)
     ids = table.ids_like(works) or table.folder_ids(works)
     columns = dict(_columns_to_keep(given, ids, works))
@@ -230,8 +252,8 @@ def _find_students(table: Roster, memory: Memory) -> dict[int, RememberedStudent
     found = {}
 
     def pair(listed: Mapping[int, str], known: Mapping[int, str]) -> Iterator[tuple[int, int]]:
-        numbers = _unique(known)
-        return ((line, numbers[value]) for value, line in _unique(listed).items() if value in numbers)
+        numbers = unique_places(known)
+        return ((line, numbers[value]) for value, line in unique_places(listed).items() if value in numbers)
 
     for name in shared:
         listed = {line: loose_id(table.cell(rows[line], name)) for line in lines}
@@ -244,11 +266,3 @@ def _find_students(table: Roster, memory: Memory) -> dict[int, RememberedStudent
         if not any(table.cell(rows[line], name) and others[number].cells.get(key(name)) for name in shared):
             found[line] = others[number]
     return found
-
-
-def _unique(values: Mapping[int, str]) -> dict[str, int]:
-    """Return the place of each value that occurs once, and is not empty."""
-    places = defaultdict(list)
-    for place, value in values.items():
-        places[value].append(place)
-    return {value: found[0] for value, found in places.items() if value and len(found) == 1}

@@ -5,42 +5,37 @@
 
 import re
 from collections.abc import Mapping
-from functools import cached_property
 
 from labs.grade.intake.points_column import Column, number_in
 from labs.grade.intake.roster import Roster
-from labs.grade.ledger.decisions import option
+from labs.grade.ledger.decisions import answer_for
 from labs.grade.ledger.export_history import CellComparison, CellHistory, ColumnFormat, ExportedGrade
-from labs.grade.ledger.grades import Answer, Grade, Question
+from labs.grade.ledger.grades import Grade, Question
 
 
 class ManualGrades:
     """Decides which numbers one export may replace, and collects the questions about the others."""
 
-    def __init__(self, table: Roster, column: Column, histories: Mapping[str, CellHistory]) -> None:
+    def __init__(self, table: Roster, column: Column, histories: Mapping[str, CellHistory], is_written: bool) -> None:
+        """`is_written` says whether staff get a file with this export."""
+        self._is_written = is_written
         self._column = column
         self._format = ColumnFormat(column.maximum, _rounding_steps(table, column))
         self.histories = dict(histories)
         """The history of each student's cell, with this export."""
         self.comparisons: dict[str, CellComparison] = {}
         """For each student whose cell has a number or an objection."""
-        self._typed_questions: dict[str, Question] = {}
-        self._objections: dict[str, list[str]] = {}
-        """The students for whom each objection is still unanswered."""
+        self.questions: dict[str, Question] = {}
+        """For each student whose cell needs an answer of staff."""
 
-    @cached_property
-    def questions(self) -> dict[str, Question]:
-        """The question about each student, after all offers. The students with one objection share a question."""
-        questions = dict(self._typed_questions)
-        for text, students in self._objections.items():
-            is_only_question = len(self._objections) == 1 and not self._typed_questions
-            chosen = "" if is_only_question else "".join(f"{option('student', name)} " for name in students)
-            answers = [
-                Answer("to leave the gradebook as it is", f"{chosen}--gradebook keep"),
-                Answer("to export the grade all the same", f"{chosen}--gradebook replace"),
-            ]
-            questions |= dict.fromkeys(students, Question(text, answers[0].options, answers))
-        return questions
+    def stays(self, student: str, listed: float | None) -> bool:
+        """Whether a student's cell has a typed number that staff have not agreed to replace."""
+        history = self.histories.get(student, CellHistory())
+        if listed is None:
+            return False
+        if history.decided and history.decided.listed == listed:
+            return history.keeps
+        return history.origin(listed, self._format) is None
 
     def read(self, student: str, listed: float | None, computed: float) -> bool:
         """Note the number `listed` in a student's cell. Return whether this folder has exported it."""
@@ -62,46 +57,37 @@ class ManualGrades:
             self.comparisons[grade.id] = cell
             is_taken = history.decided == cell and not history.keeps
             if history.decided != cell:
-                self._objections.setdefault(objection, []).append(grade.id)
+                self._ask(grade, cell, objection)
         elif listed is not None:
             self.comparisons[grade.id] = cell
             is_taken = listed == computed or self._may_replace(grade, cell, history)
-        if is_taken:
-            history = history.after_export(ExportedGrade(grade.points, grade.max_points, computed, grade.has_work))
+        if is_taken and self._is_written:
+            history = history.after_export(ExportedGrade(grade.total, grade.max_points, computed))
         self.histories[grade.id] = history
         return is_taken
 
-    def is_confirmed(self, student: str, listed: float | None, computed: float) -> bool:
-        """Whether staff have chosen the typed number `listed` over `computed`."""
-        history = self.histories.get(student, CellHistory())
-        return history.keeps and history.decided == CellComparison(self._column.name, listed, computed)
-
     def _may_replace(self, grade: Grade, cell: CellComparison, history: CellHistory) -> bool:
         assert cell.listed is not None
+        numbers = f"the gradebook has {cell.listed:g}, and the grade here is {cell.computed:g}"
         if history.decided and not history.keeps:
             return True
         if history.decided:
-            if history.decided != cell:
-                self._ask(grade, cell, f"which you kept when the grade here was {history.decided.computed:g}")
+            if (then := history.decided.computed) != cell.computed:
+                self._ask(grade, cell, f"{numbers}. You kept {cell.listed:g} when the grade here was {then:g}")
             return False
         origin = history.origin(cell.listed, self._format)
         if origin is None:
-            self._ask(grade, cell, "which seems to have been entered there")
-            return False
-        if cell.listed and not grade.has_work and any(export.has_work for export in history.exports):
-            self._ask(grade, cell, "and the work that was graded earlier is now missing or unusable")
+            self._ask(grade, cell, f"{numbers}. Somebody seems to have entered {cell.listed:g} there")
             return False
         # Either the gradebook or staff may have rounded 12.5 to 13. So the 13 stays until the grade changes.
         return self._format.is_exact(cell.listed, origin) or origin.scaled(self._column.maximum) != cell.computed
 
-    def _ask(self, grade: Grade, cell: CellComparison, why: str) -> None:
-        listed, computed = f"{cell.listed:g}", f"{cell.computed:g}"
-        text = f"the gradebook has {listed}, {why}. The grade here is {computed}, but {listed} stays for now"
+    def _ask(self, grade: Grade, cell: CellComparison, text: str) -> None:
         answers = [
-            Answer(f"to keep {listed}", f"{option('student', grade.id)} --gradebook keep"),
-            Answer(f"to export {computed}", f"{option('student', grade.id)} --gradebook replace"),
+            answer_for(grade.id, "to leave the gradebook as it is", "--gradebook keep"),
+            answer_for(grade.id, "to export the grade here", "--gradebook replace"),
         ]
-        self._typed_questions[grade.id] = Question(text, answers[0].options, answers)
+        self.questions[grade.id] = Question("gradebook", text, answers, f"gradebook {cell.listed} {cell.computed}")
 
 
 def _rounding_steps(table: Roster, column: Column) -> tuple[float, ...]:

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from labs.archives import unpacking
 from labs.grade.intake import points_column, roster
 from labs.grade.intake.student_entry import StudentEntry
-from labs.grade.intake.submission_owners import OwnerIndex, similar_teams
+from labs.grade.intake.submission_owners import OwnerIndex
 from labs.support.exit_status import BadUsage
 from labs.support.text import printable_filename, printable_line
 
@@ -58,15 +58,17 @@ def match_roster(
     if unknown and len(unknown) == len(handed_in) and not fits and not has_namesakes:
         names = ", ".join(each.id if each.name == each.id else f"{each.id} ({each.name})" for each in unknown)
         advice = owners.matchers[unknown[0].platform].advice()
+        if len(unknown) == 1 and not unknown[0].platform and (source := unknown[0].source) and not isdir(source):
+            advice = (
+                f"{printable_filename(source.name)} was taken for one student's work. If it has the work of the whole "
+                "class, unpack it and name the folder"
+            )
         raise BadUsage(f"{file} has no row for these submissions: {names}. {advice}")
     entries = {line: _matched(row, works[line]) for line, row in rows.items()}
     _share_in_teams(entries, works, table, owners)
     doubts: dict[int, str] = {}
     for work in unknown:
         doubts |= dict.fromkeys(owners.without_other_work(work), f"it is not clear whose work {place(work)} is")
-    if not owners.teams and _seems_from_groups(rows, works, owners):
-        for line in rows:
-            doubts[line] = f"the download seems to be from groups. Staff can add a column 'team' to {file.name}"
     for line, doubt in doubts.items():
         if _has_nothing(entries.get(line)):
             entries[line] = _unmatched(entries[line], doubt)
@@ -89,15 +91,9 @@ def _with_own_row(entry: StudentEntry, table: roster.Roster, row: roster.Row) ->
 def _share_in_teams(entries: EntriesByLine, works: SubmissionsByLine, table: roster.Roster, owners: OwnerIndex) -> None:
     """Change `entries`, so that the members of each team have its work."""
     team_of = {row.line: table.team(row) for row, _ in owners.students}
-    teams = []
     for lines in owners.teams.values():
-        members = [line for line in lines if line in entries]
-        if members:
-            teams.append(members)
-    similar = similar_teams(team_of[members[0]] for members in teams)
-    for members in teams:
-        team = team_of[members[0]]
-        entries |= _as_team(team, {line: entries[line] for line in members}, works, owners, similar.get(team, ""))
+        if members := {line: entries[line] for line in lines if line in entries}:
+            entries |= _as_team(team_of[min(members)], members, works, owners)
 
 
 def _without_row(work: StudentEntry, file: Path, owners: OwnerIndex) -> StudentEntry:
@@ -106,7 +102,7 @@ def _without_row(work: StudentEntry, file: Path, owners: OwnerIndex) -> StudentE
         reason = f"several rows of {file.name} fit this submission. {owners.matchers[work.platform].ambiguity_advice()}"
     else:
         reason = f"{file.name} has no row for this submission. Staff can name it after the student's id, or add a row"
-    return _unmatched(work, reason)
+    return replace(_unmatched(work, reason), is_stray=True)
 
 
 def _assignment(table: roster.Roster, lab: str, column: str | None) -> str:
@@ -133,7 +129,7 @@ def _rows(
     for row, name in students:
         where = f"{file}, line {row.line}"
         if not name:
-            raise BadUsage(f"{where}: expected an id, got none")
+            raise BadUsage(f"{where}: expected an id, got {next(filter(roster.is_error, row.cells), 'none')}")
         if name in lines:
             raise BadUsage(f"{where}: the id {name!r} is there already, in line {lines[name]}")
         lines[name] = row.line
@@ -201,37 +197,26 @@ def _matched(row: StudentEntry, submissions: list[StudentEntry]) -> StudentEntry
     return replace(entry, id=row.id, name=name, late=row.late or entry.late)
 
 
-def _as_team(
-    team: str, members: EntriesByLine, works: SubmissionsByLine, owners: OwnerIndex, similar: str = ""
-) -> EntriesByLine:
-    """Give the work of a team to all its members. If it has several submissions, only their files can decide.
-
-    `similar` is another team with nearly the same name, if there is one.
-    """
+def _as_team(team: str, members: EntriesByLine, works: SubmissionsByLine, owners: OwnerIndex) -> EntriesByLine:
+    """Give the work of a team to all its members. If it has several submissions, only their files can decide."""
     by_place: dict[object, StudentEntry] = {}  # several members may have the same submission
     for line, member in members.items():
         candidates = works[line] or [member]  # the member's row may have a path
         by_place |= {(work.source, work.only): work for work in candidates if work.source}
     submissions = list(by_place.values())
     if not submissions:
-        return _without_work(team, members, similar)
+        return _without_work(team, members)
     are_copies = all(owners.matchers[work.platform].is_copy_for_member(work, team) for work in submissions)
     if len(submissions) == 1 or are_copies:
         return _with_shared_work(team, members, submissions[0])
     return {line: replace(member, split_team=team) for line, member in members.items()}
 
 
-def _without_work(team: str, members: EntriesByLine, similar: str) -> EntriesByLine:
+def _without_work(team: str, members: EntriesByLine) -> EntriesByLine:
     for member in members.values():
         if member.refused:
             return {line: _unmatched(each, member.refused) for line, each in members.items()}
-    refused = ""
-    if similar:
-        refused = (
-            f"team {team!r} has no work, and its name is nearly {similar!r}. Staff can correct the name in the "
-            "roster, or make the two names more different"
-        )
-    return {line: replace(each, team=team, refused=refused, unmatched=bool(refused)) for line, each in members.items()}
+    return {line: replace(each, team=team) for line, each in members.items()}
 
 
 def _with_shared_work(team: str, members: EntriesByLine, work: StudentEntry) -> EntriesByLine:
@@ -244,14 +229,6 @@ def _with_shared_work(team: str, members: EntriesByLine, work: StudentEntry) -> 
 def _for_member(work: StudentEntry, member: StudentEntry) -> StudentEntry:
     entry = replace(work, listed_time=member.listed_time, late_mark=member.late_mark)
     return replace(entry, id=member.id, name=member.name, late=member.late)
-
-
-def _seems_from_groups(rows: EntriesByLine, works: SubmissionsByLine, owners: OwnerIndex) -> bool:
-    matches = defaultdict(list)
-    for line, row in rows.items():
-        for work in works[line]:
-            matches[work.platform].append((work, row.name))
-    return any(owners.matchers[platform].seems_from_groups(pairs) for platform, pairs in matches.items())
 
 
 def _has_nothing(entry: StudentEntry | None) -> bool:

@@ -38,7 +38,7 @@ class Column(NamedTuple):
     """The number of the column, from 0. None if the column is added to the list."""
 
 
-def awaits_grade(cell: str) -> re.Match[str] | None:
+def _awaits_grade(cell: str) -> re.Match[str] | None:
     """Return a match if the cell has a platform's text for work that is not graded yet, or else None."""
     for platform in PLATFORMS:
         pattern = platform.placeholders.awaits_grade
@@ -50,7 +50,7 @@ def awaits_grade(cell: str) -> re.Match[str] | None:
 def grade_in(cell: str) -> str:
     """Return the grade in a cell, or "". If there is none, a platform may write a text such as "-"."""
     grade = cell.strip()
-    if waiting := awaits_grade(grade):
+    if waiting := _awaits_grade(grade):
         earlier_grade = waiting.groupdict().get("grade") or ""
         grade = earlier_grade.strip()
     return "" if grade == "-" else grade

@@ -40,13 +40,15 @@ _STAFF_ROLES: Final = ("teacher", "instructor", "hta", "ta")
 """The roles of staff in Classroom 50."""
 _MISSING_STATUSES: Final = tuple(chain.from_iterable(each.no_work for each in _PLACEHOLDERS))
 """The statuses which say that nothing was handed in."""
-_ENROLMENT_STATUSES: Final = ("", "-", "active", "enrolled")
-"""The statuses that are not about an assignment."""
 _SUMMARY_LABEL: Final = re.compile(
     r"((grand |sub|class |overall )?(totals?|average)|sum|mean|median|count|summe|gesamt|mittelwert|moyenne)"
     r"( ?[:(].*)?",
     re.IGNORECASE,
 )
+_ERROR_VALUE: Final = re.compile(
+    r"#[¡¿]?[^\W\d][\w/ .]{1,20}[!?]|#\w/\w\w?|#(NV|YOK|HIÁNYZIK|GETTING_DATA)|#{3,}|Err:\d{3}"
+)
+"""Matches what a spreadsheet writes for a failed formula, in any language: #N/A, #REF!, #NAME?, #NV."""
 _NO_TEAM_VALUES: Final = (
     "",
     "none",
@@ -117,11 +119,16 @@ class Roster:
         return {row.line: row for row in self.rows}
 
     def with_columns(self, columns: Mapping[str, Mapping[int, str]]) -> Roster:
-        """Return this list with further columns. `columns` has the cells of each heading, by line."""
-        rows = [Row(self.sheet.rows[0].line, [*self.head, *columns])]
+        """Return this list with further cells, given by heading and line. A heading that it lacks is a new column."""
+        head = [*self.head, *(heading for heading in columns if heading not in self.head)]
+        positions = {head.index(heading): cells for heading, cells in columns.items()}
+        rows = [Row(self.sheet.rows[0].line, head)]
         for line, cells in self.rows:
             if cells != self.head:  # a list may repeat its headings
-                rows.append(Row(line, [*cells, *(column.get(line, "") for column in columns.values())]))
+                row = Row(line, (cells + [""] * len(head))[: len(head)])
+                for position, column in positions.items():
+                    row.cells[position] = column.get(line, row.cells[position])
+                rows.append(row)
         return Roster(self.sheet._replace(rows=rows), self.as_given)
 
     def add_alias(self, name: str, position: int) -> None:
@@ -160,7 +167,7 @@ class Roster:
     def team(self, row: Row) -> str:
         """Return the team of a student, or ""."""
         team = "" if self.team_column is None else normalize_name(row.cells[self.team_column])
-        return "" if key(team) in map(key, _NO_TEAM_VALUES) else team
+        return "" if is_no_team(team) else team
 
     @cached_property
     def assignments(self) -> list[str]:
@@ -197,15 +204,6 @@ class Roster:
         extension = self.cell(row, *EXTENSION_HEADINGS)
         return "" if is_empty(extension) else extension
 
-    def may_have_work(self, row: Row, assignment: str = "") -> bool:
-        """Whether the list leaves open that the student has handed in work, or may still do so.
-
-        The status may be translated, so any unknown text can mean "submitted". Remarks may follow it after " - ".
-        """
-        if self._status(row) not in (*_MISSING_STATUSES, *_ENROLMENT_STATUSES):
-            return True
-        return any(reader.may_have_work(row, assignment) for reader in self.readers)
-
     def shows_no_work(self, row: Row) -> bool:
         """Whether the list says that the student has handed in nothing so far."""
         return self._status(row) in _MISSING_STATUSES or self._is_reopened(row)
@@ -217,6 +215,22 @@ class Roster:
     def student_rows(self) -> list[Row]:
         """The rows about students, without those about the assignments or the whole class."""
         return [row for row in self.rows if self._is_student(row)]
+
+    @cached_property
+    def team_columns(self) -> list[int]:
+        """The column of the teams, and the others in which only teammates share a value, such as their repository."""
+        if self.team_column is None:
+            return []
+        columns = [self.team_column]
+        for position in sorted(set(range(len(self.head))) - self.student_columns):
+            teams = defaultdict(list)
+            for row in self.student_rows:
+                if row.cells[position].strip():
+                    teams[row.cells[position].strip()].append(self.team(row))
+            shared = [set(each) for each in teams.values() if len(each) > 1]
+            if shared and all(len(each) == 1 and "" not in each for each in shared):
+                columns.append(position)
+        return columns
 
     def students(self, known: Iterable[Iterable[str]]) -> Iterator[tuple[Row, str]]:
         """Yield the row and the id of each student. `known` has the names of each submission, such as id and full name.
@@ -236,7 +250,7 @@ class Roster:
         rows = self.student_rows
         submissions = [{loose_id(canonical_id(name)) for name in names} - {""} for names in known]
         preferred = self.id_columns()
-        others = [number for number in range(len(self.head)) if number not in (*preferred, self.team_column)]
+        others = [number for number in range(len(self.head)) if number not in (*preferred, *self.team_columns)]
         columns = [self._ids(rows, number) for number in [*preferred, *others, None]]
         is_real = [
             self.name(row) not in _TEST_STUDENTS and self.cell(row, "role").lower() not in _STAFF_ROLES for row in rows
@@ -329,6 +343,7 @@ class Roster:
         unless most of the names are numbers.
         """
         ids = [canonical_id(self.name(row) if column is None else row.cells[column]) for row in rows]
+        ids = ["" if is_error(name) else name for name in ids]
         for reader in self.readers:
             if bare_ids := reader.ids(column, ids):
                 return bare_ids
@@ -352,6 +367,16 @@ class Roster:
 def is_empty(cell: str) -> bool:
     """Whether a cell has nothing, or only a sign for nothing."""
     return cell.strip().casefold() in ("", "-", "\N{EN DASH}", "\N{EM DASH}", "n/a")
+
+
+def is_error(cell: str) -> bool:
+    """Whether a cell has the error value of a spreadsheet's formula."""
+    return bool(_ERROR_VALUE.fullmatch(cell.strip()))
+
+
+def is_no_team(cell: str) -> bool:
+    """Whether this cell of a column of teams means that the student is in none."""
+    return is_error(cell) or key(cell) in map(key, _NO_TEAM_VALUES)
 
 
 def is_summary(cell: str) -> bool:
@@ -382,6 +407,14 @@ def loose_id(name: str) -> str:
     if name.isdigit():
         return name.lstrip("0") or "0"
     return name
+
+
+def unique_places(values: Mapping[int, str]) -> dict[str, int]:
+    """Return the place of each value that occurs once, and is not empty."""
+    places = defaultdict(list)
+    for place, value in values.items():
+        places[value].append(place)
+    return {value: found[0] for value, found in places.items() if value and len(found) == 1}
 
 
 def read(file: Path) -> Roster:

@@ -49,6 +49,8 @@ class StudentEntry:
     """A text for the note of the grade, such as which of several attempts counts."""
     unmatched: bool = False
     """Whether this work has no row in the roster, or it is not clear which work is this student's."""
+    is_stray: bool = False
+    """Whether this is work without a row in the roster, and not a student."""
     platform: str = ""
     """The platform whose download contains this work, or ""."""
     aliases: tuple[str, ...] = ()
@@ -74,14 +76,19 @@ class StudentEntry:
 
     @property
     def folder(self) -> str:
-        """A unique folder name for this id. It is valid on every file system.
+        """A unique folder name for this id."""
+        return safe_name(self.id)
 
-        If the id is not safe as a name, it is simplified, and `~` and a long hash of the id are added. No other name
-        contains `~`. So students cannot choose an id that leads to the folder of another student.
-        """
-        plain = re.sub(r"[^A-Za-z0-9._-]", "_", self.id)[:MAX_FOLDER_ID_LENGTH]
-        plain = plain.lstrip(".-").rstrip(".")  # FAT ignores a last dot
-        if plain and plain == self.id:
-            return plain
-        digest = hashlib.sha256(self.id.encode()).hexdigest()[:16]
-        return f"{plain or '_'}~{digest}"
+
+def safe_name(name: str) -> str:
+    """Return a name that is valid on every file system, and differs for different texts.
+
+    If the text is not safe as a name, it is simplified, and `~` and a long hash of it are added. No other name contains
+    `~`. So students cannot choose an id that leads to the folder of another student.
+    """
+    plain = re.sub(r"[^A-Za-z0-9._-]", "_", name)[:MAX_FOLDER_ID_LENGTH]
+    plain = plain.lstrip(".-").rstrip(".")  # FAT ignores a last dot
+    if plain and plain == name:
+        return plain
+    digest = hashlib.sha256(name.encode()).hexdigest()[:16]
+    return f"{plain or '_'}~{digest}"

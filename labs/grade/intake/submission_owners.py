@@ -3,15 +3,17 @@
 import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from itertools import combinations
+from itertools import combinations, combinations_with_replacement
 from os.path import lexists
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from labs.grade.intake import platforms
-from labs.grade.intake.name_comparison import letters_of, words_of
+from labs.grade.intake.name_comparison import MAX_ID_LENGTH, letters_of, words_of
 from labs.grade.intake.platforms.matcher import Matcher
 from labs.grade.intake.roster import IdIndex, Roster, Row, is_empty, loose_id, normalize_name
 from labs.grade.intake.student_entry import StudentEntry
+
+_LAB_NUMBER: Final = re.compile(r"(?<![^\W_])lab[\W_]0?\d(?![^\W_])", re.IGNORECASE)
 
 
 class _LoginColumn(NamedTuple):
@@ -48,7 +50,17 @@ class OwnerIndex:
         self._similar = _grouped((loose_id(spelling), line) for spelling, line in ids)
         self._logins = IdIndex((table.cell(row, "github_username"), row.line) for row, _ in without_path)
         self._other_ids = IdIndex((name, row.line) for row, _ in without_path for name in table.ids(row))
+        self._similar_in_any_column = _grouped(
+            (loose_id(each), row.line) for row, name in without_path for each in (name, *table.ids(row))
+        )
         self._names = _grouped((name, row.line) for row, _ in without_path for name in self._names_of(row))
+        self._of_teams = _grouped(
+            (normalize_name(row.cells[column]).casefold(), self._first_of_team(row))
+            for row in table.student_rows
+            for column in table.team_columns[1:]
+            if not row.cells[column].strip().isdigit()
+        )
+        """The teams, by the other cells that their members share, such as the name of their repository."""
         self.namesakes = Counter(work.name for work in handed_in)
         """How many submissions have each name."""
         self._numbers: dict[int, set[str]] = {}
@@ -79,8 +91,28 @@ class OwnerIndex:
 
     def with_repository(self, name: str) -> list[int]:
         """Return the lines for the name of a repository, such as lab-1-alee."""
+        if lines := self._of_teams.get(normalize_name(name).casefold()):
+            return lines
         prefix = self._repository_prefix
         return self.with_login(name.removeprefix(prefix)) if prefix and name.startswith(prefix) else []
+
+    def with_id_inside(self, name: str) -> list[int]:
+        """Return the line of the only student whose id is a whole word of this name, or [].
+
+        An id may itself have several words, such as ann.lee. The 1 in lab_1 is no id, and the name of a
+        repository has its own rule.
+        """
+        if self._repository_prefix and name.startswith(self._repository_prefix):
+            return []
+        name = _LAB_NUMBER.sub(" ", normalize_name(name)[:MAX_ID_LENGTH])
+        words = list(re.finditer(r"[^\W_]+", name))
+        lines: set[int] = set()
+        for first, last in combinations_with_replacement(words, 2):
+            lines.update(self._similar_in_any_column.get(loose_id(name[first.start() : last.end()]), ()))
+        return list(lines) if len(lines) == 1 else []
+
+    def _first_of_team(self, row: Row) -> int:
+        return self.teams.get(self._table.team(row).casefold(), [row.line])[0]
 
     def with_any_id(self, name: str) -> list[int]:
         """Return the only line that has this id in any column, or []."""
@@ -188,34 +220,6 @@ def _most_frequent(prefixes: Iterable[str]) -> tuple[str, int]:
     counts = Counter(prefixes)
     prefix = min(counts, key=lambda each: (-counts[each], len(each)), default="")
     return prefix, counts[prefix]
-
-
-def similar_teams(teams: Iterable[str]) -> dict[str, str]:
-    """Return, for each team whose name may be a misspelling of another team's, that other team."""
-    first_team_with: dict[str, str] = {}
-    similar: dict[str, str] = {}
-    for team in teams:
-        for spelling in sorted(_misspellings(team)):
-            other = first_team_with.setdefault(spelling, team)
-            if other != team:
-                similar |= {team: other, other: team}
-    return similar
-
-
-def _misspellings(team: str) -> set[str]:
-    """Return variants of a team's name: without punctuation, without the word "team", and without each letter in turn.
-
-    Two names share a variant if a letter is missing, wrong or swapped. Numbers and short words must be the same,
-    because "Team 1" and "Team 2", or "Team A" and "Team B", differ on purpose.
-    """
-    words = [loose_id(word) for word in re.findall(r"team|group|\d+|[^\W\d]+", " ".join(words_of(team)))]
-    spellings = {"".join(words), "".join(word for word in words if word not in ("team", "group"))}
-    for number, word in enumerate(words):
-        if word.isalpha() and len(word) > 2:
-            before = "".join(words[:number])
-            after = "".join(words[number + 1 :])
-            spellings |= {before + word[:place] + word[place + 1 :] + after for place in range(len(word))}
-    return spellings - {""}
 
 
 def name_key(name: str) -> str:

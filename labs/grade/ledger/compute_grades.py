@@ -3,14 +3,17 @@
     to_run(ledger, stage)   the runs whose results are missing
     grades(ledger)          the grade of each student whose results are complete
 
+These grades have a `total`, but no `points`. Only `finality` gives them points, if they are final.
+
 A `Ledger` is the sum of the facts so far. Commands only add facts, and run what is missing. These invariants hold:
 
 * A grade depends on the scale, the work of the student's team, its results and its time, the due date, and the
   student's own corrections and extension.
 * Results belong to the files that were handed in. If the files change, the tests run again. Otherwise the results stay.
 * A result that is missing never adds points. A test that did not run gives none, and if it is essential, it limits its
-  suite. A student whose tests are still to run has no grade.
-* What a submission claims about its handout can hold its grade back (`held_grades`), but changes no points.
+  suite.
+* A run without a verdict never replaces a verdict for the same files and the same test.
+* What a submission claims about its handout can keep its tests from running, but changes no points.
 * If the maximum changes, corrections are scaled with it: 5 points out of 50 become 10 out of 100.
 """
 
@@ -23,7 +26,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from labs.course.choices import decode
-from labs.grade.ledger import arrival_times, counted_hand_in, deadlines
+from labs.grade.ledger import arrival_times, counted_hand_in, deadlines, merge_results
 from labs.grade.ledger.facts import (
     Accepted,
     Adjustment,
@@ -33,8 +36,10 @@ from labs.grade.ledger.facts import (
     DatesChanged,
     Deadline,
     Dropped,
+    ExportedEarlier,
     Extension,
     Fact,
+    GradebookCompared,
     Graded,
     HandedIn,
     JournalHeader,
@@ -56,6 +61,7 @@ from labs.grade.ledger.grades import (
     Grade,
     HandIn,
     LatenessDetails,
+    Question,
     TestGrade,
     catalogue_points,
     is_hidden,
@@ -82,12 +88,11 @@ class Ledger:
         """The last due date that staff have named in `lab regrade`."""
         self.collected = 0.0
         """When the folder's first work was found, in seconds since 1970."""
-        self.last_collected = 0.0
-        """When we last saw the work of the whole class, in seconds since 1970. 0 if we never have."""
         self.compared: Compared | None = None
         self.accepted_differences: frozenset[str] = frozenset()
         self.accepted_missing_labs: frozenset[str] = frozenset()
         self.trusts_listed_times = False
+        self.gradebook_questions: Mapping[str, Question] = {}
 
     @property
     def has_results(self) -> bool:
@@ -166,6 +171,10 @@ class Ledger:
                 self.compared = fact
             case Accepted():
                 self._accept(fact)
+            case ExportedEarlier():
+                self._note_earlier_exports(fact)
+            case GradebookCompared():
+                self.gradebook_questions = fact.questions
             case ReferenceAdded():
                 self._add_reference(set(fact.labs), set(fact.digests))
             case Graded():
@@ -213,7 +222,14 @@ class Ledger:
         with self._saving_old_points(self.students if fact.times else ()):
             self.trusts_listed_times |= fact.times
         for name in fact.zeros:
-            self.students[name].accepted_zeros |= {self.students[name].work.content}
+            self.students[name].accept(["zero"])
+        for name in fact.questions.keys() & self.students.keys():
+            self.students[name].accept(fact.questions[name])
+
+    def _note_earlier_exports(self, fact: ExportedEarlier) -> None:
+        for name in fact.points.keys() & self.students.keys():
+            student = self.students[name]
+            student.exported_earlier = student.work.content, fact.points[name]
 
     def _add_reference(self, labs: set[str], affected: set[str]) -> None:
         assert self.header
@@ -239,7 +255,13 @@ class Ledger:
         for name in fact.students:
             student = self.students[name]
             student.remember_share(grade(self, name))
-            student.results = _continued(student.results, fact.results)
+            digest, new = student.work.digest, fact.results
+            if student.results and student.results.outcome in RETRY_OUTCOMES:  # the tests have begun from the start
+                student.inactive_results = {**student.inactive_results, digest: student.results}
+                student.results = None
+            if (earlier := student.inactive_results.get(digest)) and not fact.replaces_verdicts:
+                new = merge_results.with_earlier_verdicts(new, earlier)
+            student.results = merge_results.continued(student.results, new)
             student.legacy_grade = None
             student.check_old_choice()
 
@@ -265,8 +287,8 @@ class Ledger:
         yield
         for name, old in old_grades.items():
             new = grade(self, name) if old else None
-            if old and new and new.points != old.points:
-                self.students[name].before = old.points
+            if old and new and new.total != old.total:
+                self.students[name].before = old.total
 
     def _date(self, fact: DatesChanged) -> None:
         """Apply the extensions and the times of hand-ins that staff have named."""
@@ -309,8 +331,6 @@ class Ledger:
             student.question = "an earlier attempt was chosen before this extension"
 
     def _collect(self, fact: Collected) -> None:
-        if fact.is_whole_class:
-            self.last_collected = fact.time
         with self._saving_old_points(fact.hints):
             for name, hints in fact.hints.items():
                 self.students[name].hints = {**self.students[name].hints, **hints}
@@ -320,10 +340,6 @@ class Ledger:
 
     def _hand_in(self, fact: HandedIn) -> None:
         self.collected = self.collected or fact.time
-        # Earlier releases recorded neither `other_labs` nor `Collected`. So their `HandedIn` stands for a `Collected`.
-        is_from_earlier_release = any(work.digest and work.other_labs is None for work in fact.works)
-        if is_from_earlier_release and not fact.is_chosen:
-            self.last_collected = fact.time
         for work in fact.works:
             self._take(work, fact.time, fact.is_chosen)
         for team in _teams(self.students.values()):
@@ -348,10 +364,13 @@ class Ledger:
                 old = student.results or new  # held work may have no results yet
                 old = replace(old, tests=rescale(old.tests, catalogue, policy))
                 new = replace(new, tests=rescale(new.tests, catalogue, policy, fill=False))
-                student.results = _regraded(old, new, fact.best, old_grade)
+                if not fact.replaces_verdicts:
+                    tested_files = old.digest or student.work.digest
+                    new = merge_results.with_earlier_verdicts(new, replace(old, digest=tested_files))
+                student.results = merge_results.regraded(old, new, fact.best, old_grade)
             if name in fact.results or fact.header:
                 student.remember_share(old_grade)
-                student.before = None if old_grade.outcome == "held" else old_grade.points
+                student.before = None if old_grade.outcome == "held" else old_grade.total
                 student.legacy_grade = None
 
     def _correct(self, adjustments: Collection[Adjustment], confirms: bool) -> None:
@@ -370,14 +389,14 @@ class Ledger:
                 student.note_grading_by_hand(adjustment, is_general=reason_key(adjustment.reason) in general_reasons)
             if adjustment.amount != earlier.amount:
                 student.legacy_grade = None
-                student.before = old_grade.points if old_grade else None
+                student.before = old_grade.total if old_grade else None
 
     def _reasons_for_tested_work(self, adjustments: Collection[Adjustment]) -> set[str]:
         """Return the reasons that these corrections give for work that the tests have judged, as a class bonus does."""
         reasons = set()
         for adjustment in adjustments:
             student = self.students[adjustment.student]
-            if adjustment.points and student.results and not _is_refused_or_unchanged(student.work, student.results):
+            if adjustment.points and student.results and not is_refused_or_unchanged(student):
                 reasons.add(reason_key(adjustment.reason))
         return reasons
 
@@ -546,24 +565,28 @@ def grades(ledger: Ledger) -> dict[str, Grade]:
 
 def grade(ledger: Ledger, name: str) -> Grade | None:
     """Return the grade of one student, or None if tests are still to run."""
-    student, header = ledger.students[name], ledger.header
-    work = student.work
-    if header is None or (pending_tests(ledger, student) and not ledger.why_held(work)):
+    student = ledger.students[name]
+    if ledger.header is None or (pending_tests(ledger, student) and not ledger.why_held(student.work)):
         return None
+    return grade_so_far(ledger, name)
+
+
+def grade_so_far(ledger: Ledger, name: str) -> Grade:
+    """Return the grade of one student. Tests that are still to run count as not run."""
+    student, header = ledger.students[name], ledger.header
+    assert header, "a folder gets its scale before anything is graded"
+    work = student.work
     results = final_results(ledger, student)
     tests = rescale(results.tests, header.catalogue, header.settings.policy)
     maximum = max_points(tests)
     corrections = [_scaled(each, maximum) for each in student.adjustments.values() if each.points]
     days = arrival(ledger, student, student.number).days_late if work.digest else None
     penalty = deadlines.penalty(days, ledger.deadline, points(tests), maximum)
-    total = points(tests, [*corrections, penalty] if penalty else corrections)
     before = student.before
-    if student.legacy_grade and (student.legacy_grade.points, student.legacy_grade.max_points) != (total, maximum):
-        before = student.legacy_grade.points
-    unchanged = _unchanged_note(work, results) if ledger.compared else ""
-    is_doubtful = _is_refused_or_unchanged(work, results) and not _is_graded_by_hand(
-        student, tests, corrections, penalty
-    )
+    if legacy := student.legacy_grade:
+        total = points(tests, [*corrections, penalty] if penalty else corrections)
+        before = before if (legacy.points, legacy.max_points) == (total, maximum) else legacy.points
+    note = results.note.removesuffix(work.remark).removesuffix("; ")
     return Grade(
         id=work.id,
         name=work.name,
@@ -573,13 +596,13 @@ def grade(ledger: Ledger, name: str) -> Grade | None:
         fingerprint=work.fingerprint,
         tested_digest=results.digest,
         outcome=results.outcome,
-        note=join_notes(unchanged, results.note.removesuffix(work.remark).removesuffix("; "), work.doubt, work.remark),
+        note=join_notes(_unchanged_note(work, results), note, work.doubt, work.remark),
         remark=work.remark,
         late=work.late,
         team=work.team,
         split_team=work.split_team,
         unmatched=work.unmatched or bool(work.doubt),
-        points=total,
+        is_stray=work.is_stray,
         corrections=corrections,
         max_points=maximum,
         before=before,
@@ -592,31 +615,17 @@ def grade(ledger: Ledger, name: str) -> Grade | None:
         penalty=penalty,
         penalty_share=deadlines.share_of_earned(days, ledger.deadline),
         timing=timing(ledger, student),
-        is_awaited=is_awaited(ledger, student),
-        is_unconfirmed=is_doubtful and _needs_confirmation(ledger, student),
         dropped=student.dropped,
         hand_ins=[_described(ledger, student, number + 1, tests) for number in range(len(student.history))],
         tests=tests,
     )
 
 
-def _is_refused_or_unchanged(work: Work, results: WorkResults) -> bool:
-    return results.outcome == "refused" or bool(_unchanged_note(work, results))
-
-
-def _is_graded_by_hand(
-    student: Student, tests: list[TestGrade], corrections: list[Correction], penalty: Correction | None
-) -> bool:
-    """Whether corrections show that staff have decided about refused or unchanged work.
-
-    They have if they took all its points away, or if they gave it points. But a bonus says nothing about the full
-    points that a copy of the given solution gets from the tests.
-    """
-    earned = points(tests)
-    deductions = [each for each in corrections if each.points < 0]
-    if earned and deductions and not points(tests, [*deductions, penalty] if penalty else deductions):
-        return True
-    return student.work.content in student.graded_by_hand.values() and not 0 < earned == max_points(tests)
+def is_refused_or_unchanged(student: Student) -> bool:
+    """Whether a student has handed in something, but nothing in it is gradable work of their own."""
+    if student.results is None:
+        return bool(student.work.refused)
+    return student.results.outcome == "refused" or bool(_unchanged_note(student.work, student.results))
 
 
 def _unchanged_note(work: Work, results: WorkResults) -> str:
@@ -629,13 +638,6 @@ def _unchanged_note(work: Work, results: WorkResults) -> str:
     if any(test.ran for test in results.tests):
         return "the graded files are the unchanged skeleton"
     return "no test could run"
-
-
-def _needs_confirmation(ledger: Ledger, student: Student) -> bool:
-    """Whether staff must confirm the grade for refused or unchanged work. Other doubts about the work come first."""
-    work = student.work
-    has_other_doubt = work.unmatched or work.doubt or not work.source or is_awaited(ledger, student)
-    return bool(ledger.compared) and not has_other_doubt and work.content not in student.accepted_zeros
 
 
 def _scaled(adjustment: Adjustment, maximum: Points) -> Correction:
@@ -673,17 +675,8 @@ def timing(ledger: Ledger, student: Student) -> LatenessDetails:
         handed_in=arrived.time,
         source=arrived.source,
         is_assumed=arrived.is_assumed and bool(student.work.digest),
+        rule=deadlines.describe_penalty(deadline),
     )
-
-
-def is_awaited(ledger: Ledger, student: Student) -> bool:
-    """Whether a student has no work, but still had time when we last saw the work of the whole class.
-
-    The current time does not matter: the work may be on the platform, and staff have not downloaded it yet.
-    """
-    if student.work.digest or student.work.unmatched or not (ledger.deadline.due and ledger.last_collected):
-        return False
-    return not deadlines.days_late(deadlines.from_timestamp(ledger.last_collected), ledger.deadline, student.extension)
 
 
 def _described(ledger: Ledger, student: Student, number: int, tests: list[TestGrade]) -> HandIn:
@@ -715,12 +708,11 @@ def _note_about(work: Work) -> str:
 
 
 def final_results(ledger: Ledger, student: Student) -> WorkResults:
-    """Return the student's results, with an entry added for each chosen test that did not run, which says why.
-
-    Call this only when no test is left to run.
-    """
+    """Return the student's results, with an entry added for each chosen test that did not run, which says why."""
     if reason := ledger.why_held(student.work):
         results = replace(student.results or WorkResults("held", "", []), outcome="held", note=reason)
+    elif pending_tests(ledger, student):
+        results = WorkResults("not tested", "not tested yet", student.tests)
     elif student.results:
         results = student.results
     elif student.work.refused:
@@ -731,59 +723,3 @@ def final_results(ledger: Ledger, student: Student) -> WorkResults:
     rest = [test for test in _chosen(ledger, student) if test.test not in known]
     why = "it did not run" if results.outcome == "broken" else results.note  # a broken run's note is for staff
     return replace(results, tests=[*results.tests, *test_grades(rest, [], {}, why)])
-
-
-# --- combining results -----------------------------------------------------------------------------------------------
-
-
-def _continued(old: WorkResults | None, new: WorkResults) -> WorkResults:
-    """Return the results of an earlier stage together with those of a later one."""
-    if old is None or old.outcome in RETRY_OUTCOMES:
-        return new
-    seconds = round(old.seconds + new.seconds, 3)
-    version = _versions(old, new)
-    if new.repeated:  # if the second run ends early, its unfinished tests keep their first results
-        ran = {test.id: test for test in new.tests if test.ran}
-        tests = [ran.get(test.id, test) for test in old.tests]
-        return replace(old, tests=tests, seconds=seconds, version=version, repeated=True)
-    note = new.note
-    if new.outcome == "graded":
-        parts = f"{old.note}; {new.note}".split("; ")
-        note = join_notes(*dict.fromkeys(parts))  # each part once
-    layers = list(dict.fromkeys(old.missing_layers + new.missing_layers))
-    return WorkResults(
-        new.outcome, note, [*old.tests, *new.tests], seconds, old.began, new.slot, version, layers, digest=new.digest
-    )
-
-
-def _regraded(old: WorkResults, new: WorkResults, best: bool, old_grade: Grade) -> WorkResults:
-    """Return the old results, with the new ones of the tests that ran again. Both must be on the same scale.
-
-    If a regrade ends early, its unfinished tests give no points, as in the first grading. Otherwise a submission that
-    fails a corrected test could keep its old points, for example by wasting time.
-
-    With `best`, each test keeps the better of its two results.
-    """
-    unfinished_tests_count = new.outcome != "graded" and not best
-    new_tests = {test.id: test for test in new.tests if test.ran or unfinished_tests_count}
-    points_before = {test.id: test.points for test in old_grade.tests}
-    tests = []
-    for old_test in old.tests:
-        new_test = new_tests.get(old_test.id)
-        if new_test is None:
-            tests.append(replace(old_test, before=None))
-        else:
-            kept = old_test if best and old_test.points > new_test.points else new_test
-            tests.append(replace(kept, before=points_before.get(old_test.id), suite_version=new_test.suite_version))
-    chosen_ids = {test.id for test in new.tests}
-    covers_all_unrun_tests = all(test.ran or test.id in chosen_ids for test in tests)
-    outcome_from = new if new.outcome != "graded" or covers_all_unrun_tests else old
-    version = new.version if all(test.id in chosen_ids for test in tests) else _versions(old, new)
-    return replace(
-        new, outcome=outcome_from.outcome, note=outcome_from.note, tests=tests, version=version, repeated=True
-    )
-
-
-def _versions(old: WorkResults, new: WorkResults) -> str:
-    """Return the versions of both results, each once, separated by spaces."""
-    return " ".join(dict.fromkeys(f"{old.version} {new.version}".split()))

@@ -114,6 +114,8 @@ def penalty(days: int | None, deadline: Deadline, earned: Points, maximum: Point
     else:
         cost = days * deadline.penalty * maximum
     lost = min(earned, round_points(cost))
+    if lost < round_points(cost):
+        late += ", capped at the points earned"
     return Correction(-lost, late) if lost else None
 
 
@@ -126,6 +128,11 @@ def describe_deadline(deadline: Deadline) -> str:
     """Return the due date and its penalty in words."""
     if not deadline.due:
         return "There is no due date."
+    return f"Due {deadline.due_with_zone}. {describe_penalty(deadline)}"
+
+
+def describe_penalty(deadline: Deadline) -> str:
+    """Return what late work costs, as a sentence."""
     if deadline.points:
         cost = points_text(deadline.points)
     elif deadline.is_of_earned:
@@ -137,4 +144,4 @@ def describe_deadline(deadline: Deadline) -> str:
     limit = ""
     if deadline.max_late_days is not None:
         limit = f", and work more than {pluralize(deadline.max_late_days, 'day')} late gives 0"
-    return f"Due {deadline.due_with_zone}. Each day late costs {cost}{limit}."
+    return f"Each day late costs {cost}{limit}."

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.facts import Adjustment, Corrected, Deadline, Extension, HandedIn, Work, reason_key
-from labs.grade.ledger.grades import Grade
+from labs.grade.ledger.grades import Answer, Grade
 from labs.scoring.results import Points
 from labs.support import shell_words
 
@@ -62,6 +62,11 @@ def with_teammates(students: Iterable[str], grades: Mapping[str, Grade]) -> tupl
 def option(name: str, value: object) -> str:
     """Return an option as a shell needs it."""
     return f"--{name} {shell_words.quote(str(value))}"
+
+
+def answer_for(student: str, label: str, options: str) -> Answer:
+    """Return an answer that concerns only this student."""
+    return Answer(label, f"{option('student', student)} {options}")
 
 
 def correction_options(adjustment: Adjustment, maximum: Points) -> str:

@@ -23,8 +23,6 @@ class ExportedGrade(msgspec.Struct, frozen=True):
     max_points: Points
     number: float | None = None
     """The number in the exported cell, or None if it was not recorded."""
-    has_work: bool = True
-    """False if the student had no work to grade."""
 
     def scaled(self, maximum: float | None) -> float:
         """Return the number for a column with this maximum. Without a maximum, points are not scaled."""
@@ -92,10 +90,6 @@ class CellHistory(msgspec.Struct, frozen=True, omit_defaults=True):
         if self.decided and (self.decided.column, self.decided.listed) == (cell.column, cell.listed):
             return replace(self, exports=exports)
         return CellHistory(exports)
-
-    def may_have_changed(self, listed: float | None, computed: float) -> bool:
-        """Whether an import may have put a third number into the cell since a roster showed `listed`."""
-        return any(export.number not in (None, listed, computed) for export in self.exports)
 
     def after_export(self, export: ExportedGrade) -> CellHistory:
         """Return the history with one more export."""

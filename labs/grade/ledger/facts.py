@@ -1,7 +1,7 @@
 """The facts of an output folder: what was handed in, what the tests gave, and what staff decided.
 
 Each fact is one line of the journal. No fact contains a grade, except those that earlier releases wrote.
-`compute_grades` computes the grades.
+`compute_grades` computes the grades, and `finality` decides which are final.
 """
 
 import unicodedata
@@ -10,7 +10,7 @@ from pathlib import PurePath
 
 import msgspec
 
-from labs.grade.ledger.grades import Grade, Outcome, TestGrade
+from labs.grade.ledger.grades import Grade, Outcome, Question, TestGrade
 from labs.sandbox.layers import LayerName
 from labs.scoring.pass_rate import Policy
 from labs.scoring.results import Attempt, Points
@@ -86,11 +86,15 @@ class Work(msgspec.Struct, frozen=True):
     """The team of a student who does not share its work, because its members have handed in different files."""
     parts: tuple[str, ...] = ()
     """All its names in the download, if it has several. `part` is the longest."""
+    is_stray: bool = False
 
     def __post_init__(self) -> None:
         # Journals of earlier releases lack this field. Of the platforms that they can name, only one marks late work.
         if self.platform_marks_late is None:
             msgspec.structs.force_setattr(self, "platform_marks_late", self.platform == "Canvas")
+        # They lack `is_stray`, too, and say it only in words.
+        if self.unmatched and ("has no row for" in self.refused or "fit this submission" in self.refused):
+            msgspec.structs.force_setattr(self, "is_stray", True)
 
     @property
     def label(self) -> str:
@@ -305,11 +309,8 @@ class Collected(msgspec.Struct, tag="collected", tag_field="event"):
     """A `lab grade` has looked for work. This fact has the hints about times and the extensions that it found."""
 
     time: float
-    is_whole_class: bool
-    """Whether the command found the work of most students.
-
-    Only then can we conclude that the others have handed in nothing. A few mailed hand-ins do not show that.
-    """
+    is_whole_class: bool = False
+    """Up to 0.9.0: whether the command found the work of most students. Only `labs.grade.upgrade` reads it."""
     hints: dict[str, dict[int, TimeHints]] = msgspec.field(default_factory=dict, name="clues")
     """By student, and by the number of the hand-in."""
     extensions: dict[str, ListedExtension] = {}
@@ -328,6 +329,8 @@ class Tested(msgspec.Struct, tag="tested", tag_field="event"):
     students: list[str]
     results: WorkResults
     time: float
+    replaces_verdicts: bool = False
+    """Whether a test without a verdict loses its earlier one, as it did up to 0.9.0."""
 
 
 class Regraded(msgspec.Struct, tag="regraded", tag_field="event"):
@@ -341,6 +344,8 @@ class Regraded(msgspec.Struct, tag="regraded", tag_field="event"):
     header: JournalHeader | None = None
     best: bool = False
     """Whether a test keeps its old result if that was better."""
+    replaces_verdicts: bool = False
+    """As in `Tested`."""
 
 
 class Corrected(msgspec.Struct, tag="corrected", tag_field="event"):
@@ -368,7 +373,7 @@ class Mismatch(msgspec.Struct, frozen=True, omit_defaults=True):
 class Compared(msgspec.Struct, tag="compared", tag_field="event"):
     """All hand-ins were compared with the choices of staff. This replaces the previous comparison.
 
-    Autograders and earlier releases do not record this fact. Without it, no grade waits for staff (`held_grades`).
+    Autograders and earlier releases do not record this fact. Without it, no work is held.
     """
 
     settings: dict[str, str]
@@ -380,14 +385,29 @@ class Compared(msgspec.Struct, tag="compared", tag_field="event"):
 
 
 class Accepted(msgspec.Struct, tag="accepted", tag_field="event", omit_defaults=True):
-    """Staff have answered questions of `held_grades`. Differences and missing labs are accepted for later work, too."""
+    """Staff have accepted what was in doubt. Differences and missing labs are accepted for later work, too."""
 
     differences: list[str] = []
     missing_labs: list[str] = []
     zeros: list[str] = []
-    """The students who get their grade although their current work is refused or unchanged."""
+    """Up to 0.9.0: the students for whom the question with the key "zero" is settled."""
     times: bool = False
     """Whether the times in rosters count even if they do not fit their late marks."""
+    questions: dict[str, list[str]] = {}
+    """By student, the keys of the questions that are settled for the current work."""
+
+
+class ExportedEarlier(msgspec.Struct, tag="exported earlier", tag_field="event"):
+    """An earlier release has exported these grades. They stay final until they change, whatever is asked about them."""
+
+    points: dict[str, Points]
+
+
+class GradebookCompared(msgspec.Struct, tag="gradebook", tag_field="event"):
+    """The grades were compared with their cells in the roster. This replaces the previous comparison."""
+
+    questions: dict[str, Question]
+    """For each student whose cell does not take the grade without an answer of staff."""
 
 
 class ReferenceAdded(msgspec.Struct, tag="reference", tag_field="event"):
@@ -426,6 +446,8 @@ Fact = (
     | Corrected
     | Compared
     | Accepted
+    | ExportedEarlier
+    | GradebookCompared
     | ReferenceAdded
     | Graded
     | Rescaled

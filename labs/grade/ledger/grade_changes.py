@@ -6,8 +6,6 @@ The changes come from a comparison of two ledgers, and not from the command. So 
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from labs.grade.ledger import compute_grades
-from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.facts import by_team
 from labs.grade.ledger.grades import Grade
 from labs.support.text import pluralize
@@ -24,6 +22,8 @@ class GradeChange(NamedTuple):
     @property
     def is_lower(self) -> bool:
         """Whether the grade is a smaller share of its maximum now."""
+        if self.old.points is None or self.new.points is None:
+            return False
         # This compares the two fractions without a division, because a maximum may be 0.
         return self.new.points * self.old.max_points < self.old.points * self.new.max_points
 
@@ -31,24 +31,15 @@ class GradeChange(NamedTuple):
     def reason(self) -> str:
         """All that is different now, in words."""
         old, new = self.old, self.new
+        if new.points is None:
+            return new.pending_reason
         reasons = []
         if self.is_from_other_team:
             reasons.append("the team has changed" if new.team else "no longer graded with a team")
         reasons += [*_about_work(old, new), *_about_corrections(old, new), *_about_time(old, new)]
         if new.points > new.max_points:
             reasons.append("this is more than the maximum")
-        return "; ".join(reasons)
-
-
-def earlier_grades(ledger: Ledger) -> dict[str, Grade]:
-    """Return the grades that staff have seen.
-
-    If a student's new work is still waiting for its tests, the grade of the previous work is returned.
-    """
-    grades = {
-        name: compute_grades.grade(ledger, name) or student.last_grade for name, student in ledger.students.items()
-    }
-    return {name: grade for name, grade in grades.items() if grade}
+        return "; ".join(reasons) or "it is final now"
 
 
 def changes(old: dict[str, Grade], new: dict[str, Grade]) -> list[GradeChange]:
@@ -78,15 +69,20 @@ def _teammates(grades: dict[str, Grade]) -> dict[str, set[str]]:
 
 
 def is_same(old: Grade, new: Grade) -> bool:
-    """Whether both grades give the same entries in a gradebook.
+    """Whether both grades are pending, or both are final with the same entries in a gradebook."""
+    if old.points is None or new.points is None:
+        return old.points is new.points
+    return has_same_total(old, new)
+
+
+def has_same_total(old: Grade, new: Grade) -> bool:
+    """Whether both grades would give the same entries in a gradebook if they were final.
 
     The days late are compared, too, because a course that allows some free late days records them.
     """
-    if old.is_pending or new.is_pending:
-        return old.is_pending == new.is_pending
     if (old.days_late or 0) != (new.days_late or 0):
         return False
-    return old.points == new.points and (old.max_points == new.max_points or not new.points)
+    return old.total == new.total and (old.max_points == new.max_points or not new.total)
 
 
 def _about_work(old: Grade, new: Grade) -> Iterator[str]:
@@ -95,6 +91,8 @@ def _about_work(old: Grade, new: Grade) -> Iterator[str]:
         yield new.note
     elif is_same_work and old.outcome == "held":
         yield "it is no longer held"
+    elif is_same_work and old.outcome == "not tested":
+        yield "its tests have run"
     elif is_same_work:
         yield from _about_tests(old, new)
     elif new.number:
@@ -136,11 +134,7 @@ def _about_corrections(old: Grade, new: Grade) -> Iterator[str]:
 
 
 def _about_time(old: Grade, new: Grade) -> Iterator[str]:
-    if new.is_awaited:
-        yield f"the work is due {new.timing.own_due}, and no later download of the class has been graded"
-    elif old.is_awaited and not new.digest:
-        yield "nothing that can be graded was handed in by the due date"
-    elif old.days_late and old.days_late != new.days_late:
+    if old.days_late and old.days_late != new.days_late:
         if new.days_late:
             lateness = new.lateness
         elif new.days_late is None and new.timing.due and new.digest:

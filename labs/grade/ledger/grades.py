@@ -20,10 +20,10 @@ from labs.scoring.results import (
 )
 from labs.support.text import pluralize, printable, truncate_middle
 
-FORMAT_VERSION: Final = 1
+FORMAT_VERSION: Final = 2
 """The version of the format of `ClassResult`. Increase it when a field changes its meaning or is removed."""
 
-Outcome = Literal["graded", "timed out", "refused", "missing", "broken", "not built", "held"]
+Outcome = Literal["graded", "timed out", "refused", "missing", "broken", "not built", "held", "not tested"]
 """How grading one submission ended.
 
 - graded: all tests have run.
@@ -34,12 +34,15 @@ Outcome = Literal["graded", "timed out", "refused", "missing", "broken", "not bu
 - broken: the harness itself failed twice. This does not judge the submission. Grade it again.
 - not built: the machine lacks something that the submission needs, such as its compiler. This does not judge it either.
 - held: it was written for other choices than those of the grading, such as another edition. Staff have to decide.
+- not tested: some of its tests are still to run, because the grading was interrupted.
 """
 RETRY_OUTCOMES: Final = ("broken", "not built")
 """After these outcomes, the next `lab grade` grades the submission again from the start."""
 OUTCOMES: Final[Sequence[Outcome]] = get_args(Outcome)
 HARNESS_ERROR_NOTE: Final = "the harness failed, so the submission must be graded again"
 """If the outcome is "broken", students see this text instead of the note."""
+ALONE_REMARK: Final = "graded alone, because team "
+"""The beginning of the last remark about the work of a member whose partner has uploaded other files."""
 
 
 class RunSetup(msgspec.Struct, frozen=True):
@@ -80,6 +83,13 @@ class TestGrade(TestResult, kw_only=True):
     """If the test failed: the rules that the failed check is about, one line for each."""
     suite_version: str = ""
     """The hash of its suite's tests and the harness (`labs.course.version_hash`). "" in results of earlier releases."""
+    version: str = ""
+    """The hash of this test and its helpers, without the harness. "" if an earlier release did not record it."""
+
+    @property
+    def has_verdict(self) -> bool:
+        """Whether the test has run, and its result is about the work and not about the machine or the harness."""
+        return self.ran and not self.is_unclear and self.status != "error"
 
     @property
     def hidden(self) -> bool:
@@ -155,6 +165,8 @@ class LatenessDetails(msgspec.Struct, frozen=True):
     """Where this time comes from, or why work without a time is on time."""
     is_assumed: bool = False
     """Whether the work is assumed to be on time only because nothing points to lateness."""
+    rule: str = ""
+    """What late work costs, in words."""
 
     @property
     def extension_text(self) -> str:
@@ -168,21 +180,72 @@ class LatenessDetails(msgspec.Struct, frozen=True):
         return f"{text} ({self.source})" if self.source else text
 
 
-class Answer(msgspec.Struct):
+QuestionKind = Literal[
+    "choices",
+    "owner",
+    "team",
+    "attempt",
+    "due date",
+    "time",
+    "extension",
+    "not tested",
+    "no verdict",
+    "other tests",
+    "same files",
+    "correction",
+    "gradebook",
+    "zero",
+    "no work",
+    "not due",
+]
+"""The reasons why a grade can be pending, in the order in which staff should settle them."""
+PENDING_REASONS: Final[dict[QuestionKind, str]] = {
+    "choices": "the work was written for other settings",
+    "owner": "it is unclear whose work is whose",
+    "team": "the team is in doubt",
+    "attempt": "it is unclear which attempt counts",
+    "due date": "the due date is in doubt",
+    "time": "the time of the work is needed",
+    "extension": "an extension is in doubt",
+    "not tested": "the work is not tested yet",
+    "no verdict": "some tests have no verdict",
+    "other tests": "the rest of the class had other tests",
+    "same files": "the same files got other points",
+    "correction": "a correction is in doubt",
+    "gradebook": "the gradebook does not take the grade",
+    "zero": "the work may not be the real one",
+    "no work": "no work was found",
+    "not due": "the work is not due yet",
+}
+
+
+class Answer(msgspec.Struct, frozen=True):
     """One way to decide a question."""
 
     label: str
-    options: str
-    """The options of `lab regrade`."""
+    options: str = ""
+    """The options of the command."""
+    command: Literal["regrade", "grade"] = "regrade"
+    table: str = ""
+    """The name of a table in the output folder that the command takes as `--extensions`, or ""."""
 
 
 class Question(msgspec.Struct):
-    """Something about a grade that only staff can decide."""
+    """A reason why a grade is pending."""
 
+    kind: QuestionKind
     text: str
-    answer: str
-    """The options of `lab regrade` that give the first of the `answers`."""
-    answers: list[Answer] = []
+    answers: list[Answer]
+    key: str
+    """Says what exactly is in doubt. Staff who accept a grade settle the questions with these keys for this work.
+
+    Journals store keys, so their form must not change.
+    """
+    answer: str = ""
+    """The options of the first of the `answers`."""
+
+    def __post_init__(self) -> None:
+        self.answer = self.answers[0].options if self.answers else ""
 
 
 class Grade(msgspec.Struct, kw_only=True):
@@ -215,8 +278,13 @@ class Grade(msgspec.Struct, kw_only=True):
     """The team of a student who does not share its work, because its members have handed in different files."""
     unmatched: bool = False
     """Whether the work has no row in the roster, or it is unclear which work belongs to the student."""
-    points: Points
-    """The points of all tests, plus the corrections and the penalty."""
+    is_stray: bool = False
+    """Whether this is work that belongs to no row of the roster, and so is not a student."""
+    points: Points | None = None
+    """The grade if it is final: the points of all tests, plus the corrections and the penalty. None if it is pending.
+
+    Only `finality` sets it.
+    """
     corrections: list[Correction] = []
     """The corrections by staff. They are kept when the submission is graded again."""
     max_points: Points
@@ -239,15 +307,30 @@ class Grade(msgspec.Struct, kw_only=True):
     penalty_share: float = 0.0
     """If the penalty is a share of the points earned, this share, from 0 to 1. Otherwise 0."""
     timing: LatenessDetails = LatenessDetails()
-    is_awaited: bool = False
-    """Whether there is no work, and we have seen no download of the class since the student's due date."""
-    is_unconfirmed: bool = False
-    """Whether the work is refused or an unchanged skeleton, and staff have not confirmed its grade yet."""
     dropped: bool = False
     """Whether the student has left the roster."""
     hand_ins: list[HandIn] = []
     questions: list[Question] = []
+    """Why the grade is pending. A grade that an earlier release has exported is final despite its questions."""
     tests: list[TestGrade]
+
+    @property
+    def total(self) -> Points:
+        """The points that the grade has or would have if it were final. Only an autograder may report these."""
+        return points(self.tests, [*self.corrections, self.penalty] if self.penalty else self.corrections)
+
+    @property
+    def is_student(self) -> bool:
+        """Whether this is the grade of somebody in the class."""
+        return not (self.dropped or self.is_stray)
+
+    @property
+    def pending_reason(self) -> str:
+        """Why the grade is pending in a few words, or "" if it is final."""
+        if self.points is not None:
+            return ""
+        reasons = dict.fromkeys(PENDING_REASONS[question.kind] for question in self.questions)
+        return ", and ".join(reasons) or "the roster does not have this student"
 
     @property
     def label(self) -> str:
@@ -263,18 +346,6 @@ class Grade(msgspec.Struct, kw_only=True):
     def has_results(self) -> bool:
         """Whether any test has run."""
         return any(test.ran for test in self.tests)
-
-    @property
-    def is_pending(self) -> bool:
-        """Whether the student has no grade yet, because the work may still come, could not be built, or is held."""
-        return self.is_awaited or self.outcome in ("not built", "held")
-
-    @property
-    def is_undecided(self) -> bool:
-        """Whether the points say nothing yet, because the grade waits for staff, for work or for another run."""
-        has_no_verdict = bool(self.unclear) or (self.outcome == "timed out" and not self.has_results)
-        is_in_doubt = self.is_unconfirmed or self.unmatched or self.harness_failed
-        return self.is_pending or is_in_doubt or (has_no_verdict and not self.points)
 
     @property
     def has_work(self) -> bool:
@@ -302,8 +373,7 @@ class Grade(msgspec.Struct, kw_only=True):
             "no longer in the roster" if self.dropped else "",
             self.note,
             self.lateness,
-            f"no grade yet, as it is due {self.timing.own_due}" if self.is_awaited else "",
-            *(cap_explanations(self.tests) if self.outcome != "held" else ()),
+            *(cap_explanations(self.tests) if self.points is not None else ()),
             *map(str, self.corrections),
         )
         return "; ".join(remark for remark in remarks if remark)
@@ -312,9 +382,15 @@ class Grade(msgspec.Struct, kw_only=True):
         """Return what the student may see.
 
         If the harness failed, the note contains its output, which may have messages of hidden tests. With hidden tests,
-        students do not see how long the grading took either.
+        students do not see how long the grading took either. A note about whose work is whose names other students.
         """
-        note = HARNESS_ERROR_NOTE if self.outcome == "broken" else self.note
+        note = self.note
+        if self.outcome == "broken":
+            note = HARNESS_ERROR_NOTE
+        elif self.unmatched:
+            note = PENDING_REASONS["owner"]
+        elif ALONE_REMARK in note:
+            note = note.partition(ALONE_REMARK)[0] + "graded without the team"
         seconds = 0.0 if any(test.hidden for test in self.tests) else self.seconds
         tests = [test.for_student() for test in self.tests]
         return msgspec.structs.replace(self, note=note, seconds=seconds, tests=tests, hand_ins=[], questions=[])
@@ -322,12 +398,6 @@ class Grade(msgspec.Struct, kw_only=True):
     def count(self, *statuses: Status) -> int:
         """Return how many of its tests have one of these statuses."""
         return sum(test.status in statuses for test in self.tests)
-
-    @property
-    def needs_attention(self) -> bool:
-        """Whether the points may be wrong, for a reason that staff can remove."""
-        reasons = self.unclear, self.questions, self.harness_failed, self.unmatched, self.outcome in RETRY_OUTCOMES
-        return any(reasons) and not self.dropped
 
     @property
     def harness_failed(self) -> bool:
@@ -340,9 +410,10 @@ class Grade(msgspec.Struct, kw_only=True):
         return [test for test in self.tests if test.cause == "not loaded"]
 
     @property
-    def reports(self) -> list[str]:
-        """The paths of the reports that show its failures."""
-        return list(dict.fromkeys(test.report for test in self.tests if test.report))
+    def reports(self) -> dict[str, bool]:
+        """The paths of the reports that show its failures, and whether each shows a hidden test."""
+        hidden = {test.report for test in self.tests if test.hidden}
+        return {test.report: test.report in hidden for test in self.tests if test.report}
 
     @property
     def unclear(self) -> list[TestGrade]:
@@ -396,14 +467,19 @@ class ClassResult(msgspec.Struct):
 
     @property
     def handed_in_points(self) -> list[Points]:
-        """The points from which statistics are made. Missing and undecided work is left out."""
-        present = (grade for grade in self.submissions if not grade.dropped)
-        return [grade.points for grade in present if grade.outcome != "missing" and not grade.is_undecided]
+        """The points from which statistics are made: the final grades of the students who have handed in work."""
+        present = (grade for grade in self.submissions if grade.is_student and grade.outcome != "missing")
+        return [grade.points for grade in present if grade.points is not None]
 
     @property
-    def undecided(self) -> int:
-        """The number of students in the class whose grade is undecided."""
-        return sum(grade.is_undecided and not grade.dropped for grade in self.submissions)
+    def students(self) -> int:
+        """The number of students in the class."""
+        return sum(grade.is_student for grade in self.submissions)
+
+    @property
+    def pending(self) -> int:
+        """The number of students in the class whose grade is pending."""
+        return sum(grade.is_student and grade.points is None for grade in self.submissions)
 
 
 def is_hidden(test: str) -> bool:

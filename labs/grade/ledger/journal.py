@@ -7,8 +7,9 @@ after a grader was killed, the next one continues after the last complete line, 
 import fcntl
 import os
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from itertools import takewhile
 from pathlib import Path
 from typing import Final
 
@@ -16,11 +17,12 @@ import msgspec
 
 from labs.catalogue.discovery import current_id
 from labs.course import ENVIRONMENT_VARIABLE, Course, activate_course
-from labs.grade.ledger import compute_grades
+from labs.grade.ledger import compute_grades, journal_format
 from labs.grade.ledger.export_history import CellHistory, ExportedGrade
 from labs.grade.ledger.facts import Fact, Graded, JournalHeader, ReferenceAdded, Regraded, Rescaled, Tested
 from labs.grade.ledger.grades import RETRY_OUTCOMES, Grade, GradingStats, TestGrade, is_hidden
 from labs.grade.ledger.grading_paths import GradingPaths
+from labs.grade.ledger.journal_format import JournalFormat
 from labs.scoring.results import Attempt
 from labs.support import disk_space, file_locks, jsonlines, paths
 from labs.support.exit_status import BadUsage
@@ -90,8 +92,20 @@ class CellsChanged(msgspec.Struct, tag="cells", tag_field="event"):
     cells: dict[str, CellHistory]
 
 
+class RosterUsed(msgspec.Struct, frozen=True, tag="roster used", tag_field="event"):
+    """Grades were offered for import with a roster. From then on, it no longer shows what the gradebook has."""
+
+    saved_at: float
+    """When its file was last changed, in seconds since 1970."""
+    outdated_until: float
+    """Any roster that was saved before this time is outdated, too."""
+    path: bytes = b""
+
+
 JournalNote = (
-    ColumnChosen
+    JournalFormat
+    | RosterUsed
+    | ColumnChosen
     | LimitsChosen
     | SourcesFound
     | GradingStarted
@@ -115,6 +129,7 @@ class Journal:
         self.ledger = compute_grades.Ledger()
         self.column: str | None = None
         self.limits = LimitsChosen(None, None)
+        self.used_rosters: list[RosterUsed] = []
         self.sources: set[Path] = set()
         """All folders and archives in which submissions were found, and all rosters."""
         self.begun: dict[str, list[GradingStarted]] = {}
@@ -129,25 +144,53 @@ class Journal:
         """Whether staff have seen the grades that follow from the newest fact."""
         self._cells: dict[str, CellHistory] | None = None
         """None until the first export is recorded."""
-        self._earlier_events = events = _events(self._file)
+        self.earlier_events = events = _events(self._file)
         self._places = _places(events)
         self._hidden = str(hidden.resolve()) if hidden else self._places.seen_from(folder).hidden
+        self._unwritten: list[JournalEvent] = []
+        """The events that go into the file before the first new one."""
+        self.is_from_earlier_release = bool(events) and not any(isinstance(each, JournalFormat) for each in events)
+        self._read_format(events)
         marks = (number for number, event in enumerate(events) if isinstance(event, ChangesListed))
         last_mark = max(marks, default=len(events))
         self._replay(events[:last_mark])
         self.last_listed = self.ledger.after()
         """The ledger as it was when staff last saw the grades."""
-        has_no_mark = last_mark == len(events)
-        # Only earlier releases recorded work without `other_labs`. They never held back a grade to wait for a student's
-        # work. With `last_collected` at 0, nobody is awaited, so we get the grades that staff saw then.
-        if has_no_mark and any(work.other_labs is None for work in self.ledger.works.values()):
-            self.last_listed.last_collected = 0.0
         self._replay(events[last_mark:])
         self.at_start = self.ledger.after()
         """The ledger as it was before the current command."""
         self.cells_at_start = self._cells
         self.was_listed = self._is_listed
         """Whether staff had seen the grades of `at_start`. They have not if the last command was killed."""
+
+    def _read_format(self, events: list[JournalEvent]) -> None:
+        """Add to the events of earlier releases what those did not record."""
+        earlier = list(takewhile(lambda event: not isinstance(event, JournalFormat), events))
+        format_ = next((event for event in events if isinstance(event, JournalFormat)), None)
+        if format_ is None:
+            tested = {test.id for event in earlier for tests in _results_in(event).values() for test in tests}
+            format_ = journal_format.for_earlier_journal(self.course, self._hidden, filter(is_hidden, tested))
+            self._unwritten.append(format_)
+        elif format_.number > journal_format.NUMBER:
+            raise BadUsage(f"{self._file} is from a newer release. Update this installation")
+        hidden_digest = ""
+        for event in earlier:
+            if isinstance(event, GradingStarted):
+                hidden_digest = event.hidden
+            elif isinstance(event, Tested | Regraded):
+                event.replaces_verdicts = True
+                for tests in _results_in(event).values():
+                    format_.add_versions(tests, hidden_digest)
+
+    def upgrade(self, events: Sequence[JournalEvent]) -> None:
+        """Add events that describe what an earlier release has left. They are written with the first new event."""
+        self._unwritten[:0] = events  # the format comes last, so that an interrupted upgrade is repeated
+        for event in events:
+            if isinstance(event, Fact):
+                for ledger in (self.ledger, self.last_listed, self.at_start):
+                    ledger.note(event)
+            else:
+                self._note(event)
 
     def _replay(self, events: list[JournalEvent]) -> None:
         try:
@@ -163,13 +206,13 @@ class Journal:
 
     @property
     def grades(self) -> dict[str, Grade]:
-        """The grades that follow from the facts. They are computed anew on each access."""
+        """The grades of `compute_grades`, which have no points. They are computed anew on each access."""
         return compute_grades.grades(self.ledger)
 
     @property
     def cells(self) -> dict[str, CellHistory]:
         """What is known about each student's cell in the gradebook."""
-        return _unrecorded_exports(self._earlier_events) if self._cells is None else self._cells
+        return _unrecorded_exports(self.earlier_events) if self._cells is None else self._cells
 
     def add_cells(self, cells: Mapping[str, CellHistory]) -> None:
         """Record those of these histories that have changed."""
@@ -223,12 +266,14 @@ class Journal:
 
     def add(self, event: JournalEvent) -> None:
         """Add an event, and wait until it is on the disk."""
+        while self._unwritten:
+            jsonlines.append(self._file, self._unwritten.pop(0))
         jsonlines.append(self._file, event, fsync=True)
         self._note(event)
 
     def mark_as_listed(self) -> None:
         """Record that staff have seen today's grades."""
-        if not self._is_listed:
+        if self._unwritten or not self._is_listed:
             self.add(ChangesListed())
 
     def add_sources(self, sources: Iterable[Path]) -> None:
@@ -238,8 +283,10 @@ class Journal:
 
     def _note(self, event: JournalEvent) -> None:
         match event:
-            case GradingPaths():
-                pass  # `_places` reads these before all other events
+            case GradingPaths() | JournalFormat():
+                pass  # these are read before all other events
+            case RosterUsed():
+                self.used_rosters.append(event)
             case ChangesListed():
                 self._is_listed = True
             case CellsChanged():
@@ -289,8 +336,8 @@ def _unrecorded_exports(events: list[JournalEvent]) -> dict[str, CellHistory]:
     """
     cells: dict[str, CellHistory] = {}
     for grade in _published_grades(events):
-        if grade.outcome not in RETRY_OUTCOMES:
-            export = ExportedGrade(grade.points, grade.max_points, has_work=grade.has_work)
+        if grade.outcome not in (*RETRY_OUTCOMES, "held"):
+            export = ExportedGrade(grade.total if grade.points is None else grade.points, grade.max_points)
             cells[grade.id] = cells.get(grade.id, CellHistory()).after_export(export)
     return cells
 
@@ -302,7 +349,7 @@ def _published_grades(events: list[JournalEvent]) -> Iterator[Grade]:
     for event in [*events, ChangesListed()]:
         if isinstance(event, ChangesListed):
             has_marks = True
-            yield from (grade for grade in compute_grades.grades(ledger).values() if not grade.is_pending)
+            yield from compute_grades.grades(ledger).values()
         elif isinstance(event, Fact):
             ledger.note(event)
             # The releases without `other_labs` did not mark the end of a command, so any fact may have been its last.

@@ -1,78 +1,30 @@
-"""Signs that staff have used the wrong due date, roster or download. This module has no clock and no IO.
-
-These signs are about the whole class. `staff_questions` has those about one student.
-"""
+"""Signs that staff have used the due date or the roster of another lab. This module has no clock and no IO."""
 
 from collections.abc import Iterator
-from typing import Final, NamedTuple
+from typing import Final
 
 from labs.grade.ledger import deadlines
-from labs.grade.ledger.compute_grades import Ledger, arrival
-from labs.grade.ledger.decisions import option
+from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.facts import by_team
 from labs.grade.ledger.grade_changes import GradeChange
 from labs.grade.ledger.late_marks import with_corrected_zone
-from labs.support.text import truncate_middle
 
 MAX_COINCIDENTAL_HAND_INS: Final = 2
 """Up to this many hand-ins can all be late, or all be early, by chance."""
 
 
-class SanityWarning(NamedTuple):
-    """A reason to check a command once more."""
-
-    text: str
-    answer: str = ""
-    """The options of `lab regrade` with which staff confirm that all is right.
-
-    If this is "", the sign is shown only once, by the command that causes it.
-    """
-
-
-def sanity_warnings(before: Ledger, after: Ledger, changed: list[GradeChange]) -> Iterator[SanityWarning]:
-    """Yield the signs of an error in a command that has turned the ledger `before` into `after`."""
-    awaited = [change.new.id for change in changed if change.new.is_awaited]
-    if awaited and not before.last_collected:
-        yield SanityWarning(
-            f"An earlier release has exported a grade for {', '.join(awaited)}, whose work may still arrive."
-        )
-    if names := [name for name in after.students if _has_newer_upload(before, after, name)]:
-        yield SanityWarning(
-            f"The roster shows a newer upload of {truncate_middle(', '.join(names))}, but the files are the same "
-            "as before. If your download is older than the roster, grade a new one."
-        )
+def sanity_warnings(before: Ledger, after: Ledger, changed: list[GradeChange]) -> Iterator[str]:
+    """Yield the signs of a slip in a command that has turned the ledger `before` into `after`."""
     deadline = after.deadline
-    if not deadline.due:
+    if not deadline.due or before.deadline.due == deadline.due:
         return
-    present = (student for student in after.students.values() if student.work.digest and not student.dropped)
-    if any(arrival(after, student, student.number).is_contradicted for student in present):
-        yield SanityWarning(
-            "Some times in the roster do not fit its late marks. Moodle writes times in the zone of your profile, "
-            f"and counts lateness from its own due date. If that zone is not {deadline.zone}, correct it, and grade "
-            "with a fresh worksheet.",
-            "--accept times",
-        )
-    due_has_changed = before.deadline.due != deadline.due
-    if due_has_changed and before.deadline.due and changed and _count_hand_ins(after) > _count_hand_ins(before):
-        yield SanityWarning("This command has both added work and moved the due date. Was it meant for another --out?")
-    is_confirmed = after.confirmed_due == deadline.due
-    if due_has_changed or not is_confirmed:
-        answer = "" if is_confirmed else option("due", deadline.due_with_zone)
-        yield from (SanityWarning(text, answer) for text in _about_due_date(after))
+    if before.deadline.due and changed and _count_hand_ins(after) > _count_hand_ins(before):
+        yield "this command has both added work and moved the due date. Was it meant for another --out?"
+    if after.confirmed_due == deadline.due:  # otherwise these doubts are questions about the grades
+        yield from doubts_about_due_date(after)
 
 
-def _has_newer_upload(before: Ledger, after: Ledger, name: str) -> bool:
-    """Whether this command's roster has a time for the student's work that is later than our copy of the files."""
-    student = after.students[name]
-    hints = student.hints_of(student.work)
-    if name not in before.students or hints.relisted in ("", before.students[name].hints_of(student.work).relisted):
-        return False
-    if not after.deadline.due:  # then we do not know the zone of the list's times
-        return hints.relisted > hints.listed
-    return deadlines.is_after(hints.relisted, student.found_at[student.number], after.deadline)
-
-
-def _about_due_date(ledger: Ledger) -> Iterator[str]:
+def doubts_about_due_date(ledger: Ledger) -> Iterator[str]:
     """Compare the due date with the times that platforms and rosters give."""
     deadline = ledger.deadline
     times = []
@@ -94,15 +46,16 @@ def _about_due_date(ledger: Ledger) -> Iterator[str]:
     if (fewest_days_late and is_more_than_few) or deadlines.forfeits_all_points(
         fewest_days_late, deadline, ledger.maximum
     ):
-        yield f"Every attempt with a time is late, and the first is from {first}. Is the due date right?"
-    was_collected_after_due_date = deadlines.days_late(deadlines.from_timestamp(ledger.last_collected), deadline, None)
+        yield f"every attempt with a time is late, and the first is from {first}. Is the due date right?"
+    last_found = max(time for student in ledger.students.values() for time in student.found_at.values())
+    was_collected_after_due_date = deadlines.days_late(deadlines.from_timestamp(last_found), deadline, None)
     if (
         deadline.due == ledger.first_due
         and was_collected_after_due_date
         and is_more_than_few
         and deadlines.is_early(last, deadline)
     ):
-        yield f"The last attempt with a time is from {last}. Do the due date and the roster fit this lab?"
+        yield f"the last attempt with a time is from {last}. Do the due date and the roster fit this lab?"
 
 
 def _count_hand_ins(ledger: Ledger) -> int:

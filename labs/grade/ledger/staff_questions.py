@@ -1,67 +1,76 @@
-"""What only staff can decide. This module has no clock and no IO.
+"""The questions about attempts, times, extensions and corrections. This module has no clock and no IO.
 
-A question changes no grade. It stays open until staff answer it with a `lab regrade`, which adds a fact to the journal.
-For each possible answer, the question has the options of that command, ready to be typed.
+A question stays open until staff answer it with a `lab regrade`, which adds a fact to the journal. For each possible
+answer, the question has the options of that command, ready to be typed.
 """
 
 import re
 from collections.abc import Callable, Iterator, Mapping
 from datetime import time, timedelta
+from typing import Final
 
 from msgspec.structs import replace
 
-from labs.grade.ledger import compute_grades, counted_hand_in, deadlines, decisions, held_grades, team_questions
+from labs.grade.ledger import compute_grades, counted_hand_in, deadlines, decisions, sanity_checks, team_questions
 from labs.grade.ledger.compute_grades import Ledger
-from labs.grade.ledger.decisions import option
+from labs.grade.ledger.decisions import answer_for, option
 from labs.grade.ledger.double_counting import justified_part, overlap
 from labs.grade.ledger.facts import Adjustment, Deadline, Extension, reason_key
-from labs.grade.ledger.grades import RETRY_OUTCOMES, Answer, Correction, Grade, Question, points, points_text
+from labs.grade.ledger.grades import Answer, Correction, Grade, Question, QuestionKind
 from labs.grade.ledger.student import Student
 from labs.grade.ledger.undo import RESTORED_POINTS_REASON
 from labs.scoring.results import Points, round_points
 
-
-def grades_with_questions(ledger: Ledger) -> dict[str, Grade]:
-    """Return `compute_grades.grades`, each with its open questions."""
-    grades = compute_grades.grades(ledger)
-    present = {name: grade for name, grade in grades.items() if not grade.dropped}
-    teams: dict[str, list[Student]] = {}
-    for name, grade in present.items():
-        teams.setdefault(grade.team, []).append(ledger.students[name])
-    for name, grade in present.items():
-        student = ledger.students[name]
-        grade.questions = [*hand_in_questions(ledger, student), *_about_reasons(student, grade)]
-        grade.questions += held_grades.about_zero(grade)
-        grade.questions += _about_corrections(student, grade)
-    for name, question in _about_identical_work(ledger, present):
-        grades[name].questions.append(question)
-    for name, questions in team_questions.merged(
-        ledger, {name: each.questions for name, each in present.items()}
-    ).items():
-        grades[name].questions = [*questions, *_about_team(ledger.students[name], teams, grades[name].max_points)]
-    return grades
+TIMES_TABLE: Final = "times.csv"
+EXTENSIONS_TABLE: Final = "listed-extensions.csv"
+"""The tables in the output folder with which staff answer for many students at once."""
+_FILL_IN_TIMES: Final = Answer(f"fill in the column 'handed in' of {TIMES_TABLE}, and run", table=TIMES_TABLE)
+_GRANT_ALL: Final = Answer(f"to grant all extensions in {EXTENSIONS_TABLE}", table=EXTENSIONS_TABLE)
 
 
-def _ask(text: str, *answers: Answer) -> Question:
-    return Question(text, answers[0].options, list(answers))
+class ClassDecisions:
+    """The due date and the teams of a class, with which the decisions about each student are compared."""
+
+    def __init__(self, ledger: Ledger) -> None:
+        self._ledger = ledger
+        self._teams: dict[str, list[Student]] = {}
+        for student in ledger.students.values():
+            if not student.dropped:
+                self._teams.setdefault(student.work.team, []).append(student)
+        deadline = ledger.deadline
+        self._about_due_date = []
+        if deadline.due and ledger.confirmed_due != deadline.due:
+            answers = [Answer("if all is right", option("due", deadline.due_with_zone))]
+            for text in sanity_checks.doubts_about_due_date(ledger):
+                self._about_due_date.append(Question("due date", text, answers, f"due date {deadline.due}"))
+
+    def about(self, student: Student, grade: Grade) -> Iterator[Question]:
+        """Yield the questions about one student."""
+        ledger = self._ledger
+        yield from _once_for_team(_about_choice, ledger, student)
+        yield from _about_newer_upload(ledger, student)
+        if ledger.deadline.due:
+            if student.work.digest:
+                yield from self._about_due_date
+            for about in (_about_time, _about_early_time, _about_limit):
+                yield from _once_for_team(about, ledger, student)
+            yield from _about_extension(ledger, student)
+        yield from _about_reasons(student, grade)
+        if grade.outcome != "not tested":
+            yield from _about_corrections(student, grade)
+        if not student.dropped:
+            yield from _about_team(student, self._teams, grade.max_points)
+
+
+def _ask(kind: QuestionKind, key: str, text: str, *answers: Answer) -> Question:
+    return Question(kind, text, list(answers), key)
 
 
 def _answer(label: str, student: Student, options: str) -> Answer:
-    return Answer(label, f"{option('student', student.work.id)} {options}")
+    return answer_for(student.work.id, label, options)
 
 
 # --- hand-ins and their times ----------------------------------------------------------------------------------------
-
-
-def hand_in_questions(ledger: Ledger, student: Student) -> Iterator[Question]:
-    """Yield the questions that need no results, so a dry run can ask them, too."""
-    yield from held_grades.about_choices(ledger, student.work.id)
-    yield from team_questions.about_different_work(ledger, student)
-    yield from _once_for_team(_about_choice, ledger, student)
-    if ledger.deadline.due:
-        for about in (_about_time, _about_early_time, _about_limit):
-            yield from _once_for_team(about, ledger, student)
-        yield from _about_extension(ledger, student)
 
 
 def _once_for_team(
@@ -77,12 +86,31 @@ def _once_for_team(
         if member.work.content == student.work.content and (questions := list(about(ledger, member))):
             yield from (team_questions.for_whole_team(ledger, member, question) for question in questions)
             return
+    yield from about(ledger, student)  # the student has left the class
 
 
 def _about_choice(ledger: Ledger, student: Student) -> Iterator[Question]:
     if student.question:
         text = f"{student.question}. Attempt {student.number} counts for now"
-        yield _choice(text, student, _alternatives(ledger, student))
+        yield _choice(f"attempt {len(student.history)}", text, student, _alternatives(ledger, student))
+
+
+def _about_newer_upload(ledger: Ledger, student: Student) -> Iterator[Question]:
+    """Ask if a later roster has a time for the student's work that is after we got our copy of the files."""
+    hints = student.hints_of(student.work)
+    if not hints.relisted:
+        return
+    if ledger.deadline.due:
+        is_newer = deadlines.is_after(hints.relisted, student.found_at[student.number], ledger.deadline)
+    else:  # we do not know the zone of the roster's times
+        is_newer = hints.relisted > hints.listed
+    if is_newer:
+        text = (
+            "the roster shows a newer upload, but the files are the same as before. "
+            "If your download is older than the roster, grade a new one"
+        )
+        answer = _answer("if the same files were uploaded again", student, "--accept grade")
+        yield _ask("attempt", f"newer upload {hints.relisted}", text, answer)
 
 
 def _alternatives(ledger: Ledger, student: Student) -> list[int]:
@@ -100,7 +128,7 @@ def _alternatives(ledger: Ledger, student: Student) -> list[int]:
     return numbers
 
 
-def _choice(text: str, student: Student, numbers: list[int]) -> Question:
+def _choice(key: str, text: str, student: Student, numbers: list[int]) -> Question:
     """Return a question whose answers are to keep the current hand-in, or to choose one with these `numbers`."""
     answers = [_answer(f"to keep attempt {student.number}", student, f"--choose {student.number}")]
     for number in numbers:
@@ -109,19 +137,26 @@ def _choice(text: str, student: Student, numbers: list[int]) -> Question:
             text += f". To choose attempt {number}, first grade {work.source} again"
         else:
             answers.append(_answer(f"to let attempt {number} count", student, f"--choose {number}"))
-    return _ask(text, *answers)
+    return _ask("attempt", key, text, *answers)
 
 
 def _about_time(ledger: Ledger, student: Student) -> Iterator[Question]:
     arrival = compute_grades.arrival(ledger, student, student.number)
     if not (student.work.digest and arrival.doubt):
         return
+    if arrival.is_contradicted:
+        text = (
+            "some times in the roster do not fit its late marks. Moodle writes times in the zone of your profile, and "
+            f"counts lateness from its own due date. If that zone is not {ledger.deadline.zone}, correct it, and "
+            "grade with a fresh worksheet"
+        )
+        yield _ask("due date", "late marks", text, Answer("if all times are right", "--accept times"))
     if arrival.time:
         times = {"if the first is right": arrival.time, "if the second is right": arrival.likely}
-        meanwhile = "The first counts for now"
+    elif student.work.late and not arrival.likely:  # only the platform knows how late it is
+        times = {}
     else:
         times = _possible_times(arrival.likely, ledger.deadline, student.extension)
-        meanwhile = "It has no penalty until you name its time"
     answers = [
         _answer(label, student, option("handed-in", handed_in))
         for label, handed_in in times.items()
@@ -129,7 +164,7 @@ def _about_time(ledger: Ledger, student: Student) -> Iterator[Question]:
     ]
     if earlier := _last_with_time(ledger, student):  # the late change may be meant for the next lab
         answers.append(_answer(f"to let the earlier attempt {earlier} count", student, f"--choose {earlier}"))
-    yield _ask(f"the attempt {arrival.doubt}. {meanwhile}", *answers)
+    yield _ask("time", "time", f"the attempt {arrival.doubt}", _FILL_IN_TIMES, *answers)
 
 
 def _last_with_time(ledger: Ledger, student: Student) -> int:
@@ -148,7 +183,8 @@ def _about_early_time(ledger: Ledger, student: Student) -> Iterator[Question]:
         answers = [_answer("to remove it", student, "--handed-in none")]
         if not deadlines.has_wrong_year(named, ledger.deadline):
             answers.insert(0, _answer("if it is right", student, option("handed-in", named)))
-        yield _ask(f"the time {named} is long before the due date. Is it left over from another lab?", *answers)
+        text = f"the time {named} is long before the due date. Is it left over from another lab?"
+        yield _ask("time", f"early {named}", text, *answers)
 
 
 def _possible_times(likely: str, deadline: Deadline, extension: Extension | None) -> dict[str, str]:
@@ -179,13 +215,15 @@ def _about_limit(ledger: Ledger, student: Student) -> Iterator[Question]:
     ]
     if with_points:
         newest = with_points[-1]
-        yield _choice(f"{text}, but attempt {newest} is not", student, [newest])
+        yield _choice("too late", f"{text}, but attempt {newest} is not", student, [newest])
         return
     for upload in reversed(student.uploads_without_files):
         if not upload or not gives_nothing(deadlines.days_late(upload, deadline, student.extension)):
             when = f"from {deadlines.format_time(upload, deadline)}" if upload else "whose time we cannot read"
             advice = "Its files are not in the download. To grade it, activate it there, and export and grade again"
-            yield _choice(f"{text}, but {student.work.platform} has another one {when}. {advice}", student, [])
+            yield _choice(
+                "too late", f"{text}, but {student.work.platform} has another one {when}. {advice}", student, []
+            )
             return
 
 
@@ -202,10 +240,12 @@ def _about_end_of_extension(student: Student, until: str, deadline: Deadline) ->
     end = deadlines.local_time(until, deadline)
     if end < deadlines.local_time(deadline.due, deadline):
         text = f"the extension until {until} ends before the due date. Repeat it with the right date, or remove it"
-        yield _ask(text, _answer("to remove it", student, "--extension 0"))
+        yield _ask("extension", f"extension {until}", text, _answer("to remove it", student, "--extension 0"))
     elif end.time() == time(0, 0):
         # A spreadsheet shows a day alone as 00:00, and people say "midnight" for both ends of a day.
         yield _ask(
+            "extension",
+            f"extension {until}",
             f"the extension ends at 00:00 on {end.date()}, so it does not include this day",
             _answer("if that is right", student, option("extension", end.date() - timedelta(days=1))),
             _answer("to include the day", student, option("extension", end.date())),
@@ -220,10 +260,11 @@ def _about_listed_extension(student: Student, deadline: Deadline) -> Iterator[Qu
     granted = Extension(student.work.id, listed.days, listed.until, "")
     if not _has_effect(granted):
         text = f"we cannot read the extension {listed.text!r} in the roster. Grant it with --extension, or not at all"
-        yield _ask(text, refusal)
+        yield _ask("extension", f"listed extension {listed.text}", text, refusal)
     elif deadlines.extended_due_date(deadline, granted) > deadlines.extended_due_date(deadline, own):
         text = f"the roster shows an extension {deadlines.extension_text(granted, deadline)}, which does not count yet"
-        yield _ask(text, refusal, _answer("to grant it", student, decisions.extension_option(granted)))
+        grant = _answer("to grant it", student, decisions.extension_option(granted))
+        yield _ask("extension", f"listed extension {listed.text}", text, _GRANT_ALL, refusal, grant)
 
 
 # --- corrections and teams -------------------------------------------------------------------------------------------
@@ -242,11 +283,13 @@ def _about_reasons(student: Student, grade: Grade) -> Iterator[Question]:
         first = first_with_reason.setdefault(reason_key(reason), adjustment)
         if first is not adjustment:
             text = f"the corrections {first.reason!r} and {reason!r} both count"
-            yield _ask(text, answer("to keep the first", first), answer("to keep the second", adjustment))
+            answers = answer("to keep the first", first), answer("to keep the second", adjustment)
+            yield _ask("correction", f"same reason {reason}", text, *answers)
         is_for_lateness = adjustment.points < 0 and re.search(r"(?i)\blate\b", reason)
         if is_for_lateness and grade.penalty and reason not in student.reasons_given_while_late:
             text = f"the correction {reason!r} adds to the penalty"
-            yield _ask(text, answer("to keep it", adjustment), answer("to remove it", replace(adjustment, points=0)))
+            answers = answer("to keep it", adjustment), answer("to remove it", replace(adjustment, points=0))
+            yield _ask("correction", f"penalty and {reason}", text, *answers)
 
 
 def _about_corrections(student: Student, grade: Grade) -> Iterator[Question]:
@@ -291,7 +334,8 @@ def _counts_twice(
         _answer(label, student, decisions.correction_options(choice, grade.max_points))
         for label, choice in choices.items()
     ]
-    return _ask(f"the correction {correction.reason!r} ({correction.points:+g}) may count twice. {why}", *answers)
+    text = f"the correction {correction.reason!r} ({correction.points:+g}) may count twice. {why}"
+    return _ask("correction", f"counts twice at {grade.total:g}: {correction.reason}", text, *answers)
 
 
 def _about_team(student: Student, teams: Mapping[str, list[Student]], maximum: Points) -> Iterator[Question]:
@@ -302,7 +346,7 @@ def _about_team(student: Student, teams: Mapping[str, list[Student]], maximum: P
             return decisions.correction_options(decision, maximum)
         return decisions.extension_option(decision)
 
-    def ask(text: str, decision: Adjustment | Extension) -> Question:
+    def ask(text: str, label: str, decision: Adjustment | Extension) -> Question:
         removal = options(replace(decision, points=0)) if isinstance(decision, Adjustment) else "--extension 0"
         answers = [
             _answer("if this student has it", student, options(decision)),
@@ -311,7 +355,7 @@ def _about_team(student: Student, teams: Mapping[str, list[Student]], maximum: P
         if decision.team in teams:
             for_team = f"{option('team', decision.team)} {options(decision)}"
             answers.append(Answer("if exactly today's members have it", for_team))
-        return _ask(text, *answers)
+        return _ask("team", f"team {decision.team}: {label}", f"{text} {label}", *answers)
 
     team = teams[student.work.team] if student.work.team else [student]
     members = {member.work.id for member in team}
@@ -319,11 +363,11 @@ def _about_team(student: Student, teams: Mapping[str, list[Student]], maximum: P
     for label, decision in own.items():
         is_for_other_team = decision.team and decision.team != student.work.team and set(decision.members) != members
         if is_for_other_team and _has_effect(decision):
-            yield ask(f"has left team {decision.team} or is graded alone, but still has its {label}", decision)
+            yield ask(f"has left team {decision.team} or is graded alone, but still has its", label, decision)
     for label, decision in _team_decisions(team).items():
         is_decided = label in own and (_has_effect(own[label]) or not own[label].team)
         if not is_decided and decision.team == student.work.team:
-            yield ask(f"has joined team {decision.team}, but does not have its {label}", decision)
+            yield ask(f"has joined team {decision.team}, but does not have its", label, decision)
 
 
 def _decisions(student: Student) -> dict[str, Adjustment | Extension]:
@@ -349,21 +393,3 @@ def _has_effect(decision: Adjustment | Extension) -> bool:
     if isinstance(decision, Adjustment):
         return bool(decision.points)
     return bool(decision.days or decision.until)
-
-
-def _about_identical_work(ledger: Ledger, grades: Mapping[str, Grade]) -> Iterator[tuple[str, Question]]:
-    """Ask if the same files got different points from the tests, unless a correction makes up for the difference."""
-    groups: dict[str, list[Grade]] = {}
-    for name, grade in grades.items():
-        results = ledger.students[name].results
-        if results and grade.digest and grade.outcome not in (*RETRY_OUTCOMES, "held"):
-            groups.setdefault(results.digest or grade.digest, []).append(grade)
-    for group in groups.values():
-        best = max(group, key=lambda grade: points(grade.tests))
-        best_points = points(best.tests)
-        for grade in group:
-            earned = points(grade.tests)
-            if max(earned, points(grade.tests, grade.corrections)) < best_points:
-                text = f"{best.id} got {points_text(best_points)} for the same files, and not {earned:g}"
-                both = _answer("to grade both again", ledger.students[grade.id], option("student", best.id))
-                yield grade.id, _ask(text, both)

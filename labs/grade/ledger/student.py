@@ -53,8 +53,10 @@ class Student:
     """Whether staff have set an extension, perhaps of 0 days, since `listed_extension` was read from the roster."""
     reasons_given_while_late: frozenset[str] = frozenset()
     """The reasons of the corrections that staff made while the work had a penalty for days late."""
-    accepted_zeros: frozenset[tuple[str, str]] = frozenset()
-    """The `Work.content` of the refused or unchanged hand-ins whose grade staff have confirmed."""
+    accepted: frozenset[tuple[tuple[str, str], str]] = frozenset()
+    """The questions that staff have settled by accepting the grade, each as `Work.content` and `Question.key`."""
+    exported_earlier: tuple[tuple[str, str], Points] | None = None
+    """The `Work.content` and the points of the grade that an earlier release has exported."""
     graded_by_hand: Mapping[str, tuple[str, str]] = field(default_factory=dict)
     """The `Work.content` of the hand-in for which staff have given points with a correction, by its reason."""
     dropped: bool = False
@@ -78,6 +80,10 @@ class Student:
         """The times of the uploads that a platform lists, but whose files were not in its download."""
         known = {work.time for work in self.history if work.time}
         return sorted(time for time in self.hints_of(self.work).other_uploads if time not in known)
+
+    def accept(self, keys: Collection[str]) -> None:
+        """Settle the questions with these keys for the work that counts."""
+        self.accepted |= {(self.work.content, key) for key in keys}
 
     def hints_of(self, work: Work) -> TimeHints:
         """Return the hints about one of the hand-ins."""
@@ -148,6 +154,6 @@ class Student:
         """Ask staff if an earlier release has let work without this lab replace work that had points."""
         is_from_earlier_release = self.work.platform is None  # only earlier releases recorded no platform
         lacks_lab = self.work.digest and not any(test.ran for test in self.tests)
-        had_points = self.last_grade and self.last_grade.points
+        had_points = self.last_grade and self.last_grade.total
         if is_from_earlier_release and lacks_lab and had_points and not self.is_chosen:
             self.question = "an earlier release let work without this lab replace work that had points"

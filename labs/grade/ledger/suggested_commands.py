@@ -3,6 +3,7 @@
 from pathlib import Path
 from typing import NamedTuple
 
+from labs.grade.ledger.grades import Answer
 from labs.support import paths, shell_words
 
 
@@ -24,11 +25,24 @@ class CommandBuilder(NamedTuple):
         """Return the command that runs the tests which are still missing."""
         return self._line("grade", "--out", self._folder)
 
+    def export(self, roster: Path) -> str:
+        """Return the command that writes the file to import for this roster."""
+        return self._line("grade", "--out", self._folder, "--roster", _word(roster))
+
+    def answer(self, answer: Answer) -> str:
+        """Return the command that gives this answer."""
+        if answer.table:
+            return self.regrade(f"--extensions {_word(self.out / answer.table)}")
+        return self.resume() if answer.command == "grade" else self.regrade(answer.options)
+
     @property
     def _folder(self) -> str:
-        folder = paths.display_path(self.out)
-        return shell_words.quote(f"./{folder}" if folder.startswith("-") else folder)
+        return _word(self.out)
 
     def _line(self, *words: str) -> str:
         line = " ".join(word for word in (paths.command(), *words) if word)
         return line if self.has_sandbox else f"{line} --no-sandbox"
+
+
+def _word(path: Path) -> str:
+    return shell_words.quote(paths.display_path(path))

@@ -1,31 +1,17 @@
-"""Ask a question once for a team, with answers that settle it for all members. This module has no clock and no IO."""
+"""The questions about a team's work, with answers that settle them for all members.
 
-from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+This module has no clock and no IO.
+"""
+
+from collections.abc import Iterator, Sequence
+
+from msgspec.structs import replace
 
 from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.counted_hand_in import upload_order
 from labs.grade.ledger.decisions import option
 from labs.grade.ledger.grades import Answer, Question
 from labs.grade.ledger.student import Student
-
-
-def merged(ledger: Ledger, questions: Mapping[str, Iterable[Question]]) -> dict[str, list[Question]]:
-    """Return the questions by student. Members of a team who are asked the same get the same answers."""
-    own = {name: list(asked) for name, asked in questions.items()}
-    places = defaultdict(list)
-    for name, asked in own.items():
-        team = ledger.students[name].work.team
-        for index, question in enumerate(asked):
-            if team and _is_for(question, name):
-                answers = tuple(answer.options for answer in _addressed(question, name, "").answers)
-                places[team, question.text, answers].append((name, index))
-    for (team, _, _), same in places.items():
-        if len(same) > 1:
-            whom = _options_for(ledger, team, [name for name, _ in same])
-            for name, index in same:
-                own[name][index] = _addressed(own[name][index], name, whom)
-    return own
 
 
 def for_whole_team(ledger: Ledger, student: Student, question: Question) -> Question:
@@ -40,7 +26,8 @@ def for_whole_team(ledger: Ledger, student: Student, question: Question) -> Ques
     share_work = all(ledger.students[name].work.content == work.content for name in members)
     if len(members) < 2 or not share_work or (has_numbers and len(histories) > 1):
         return question
-    return _addressed(question, work.id, _options_for(ledger, work.team, members))
+    whom = options_for(ledger, work.team, members)
+    return replace(question, answers=[addressed(answer, work.id, whom) for answer in question.answers])
 
 
 def about_different_work(ledger: Ledger, student: Student) -> Iterator[Question]:
@@ -62,23 +49,13 @@ def about_different_work(ledger: Ledger, student: Student) -> Iterator[Question]
     ]
     if answers and len({member.work.content for member in members}) > 1:
         text = (
-            f"the members of team {team} have handed in different work. For now, each is graded alone, and those "
-            "without work get no grade. If they are no team, empty their cells in the roster"
+            f"the members of team {team} have handed in different work. "
+            "If they are no team, empty their cells in the roster"
         )
-        yield Question(text, answers[0].options, answers)
+        yield Question("attempt", text, answers, "different work")
 
 
-def by_question(questions: Mapping[str, Iterable[Question]]) -> list[tuple[list[str], Question]]:
-    """Return each question once, with the students whom it is about."""
-    groups: dict[tuple[str, str], tuple[list[str], Question]] = {}
-    for name, own in questions.items():
-        for question in own:
-            names, _ = groups.setdefault((question.text, question.answer), ([], question))
-            names.append(name)
-    return list(groups.values())
-
-
-def _options_for(ledger: Ledger, team: str, names: Sequence[str]) -> str:
+def options_for(ledger: Ledger, team: str, names: Sequence[str]) -> str:
     """Return the options that name exactly these students. `--team` also names the members who have left the class."""
     everybody = {name for name, student in ledger.students.items() if student.work.team == team}
     if set(names) == everybody and team.isprintable():
@@ -86,13 +63,9 @@ def _options_for(ledger: Ledger, team: str, names: Sequence[str]) -> str:
     return " ".join(option("student", name) for name in sorted(names))
 
 
-def _is_for(question: Question, name: str) -> bool:
-    return all(answer.options.startswith(f"{option('student', name)} ") for answer in question.answers)
-
-
-def _addressed(question: Question, name: str, whom: str) -> Question:
-    """Return a question for the student `name`, with the options `whom` in place of that student."""
-    answers = [
-        Answer(answer.label, whom + answer.options.removeprefix(option("student", name))) for answer in question.answers
-    ]
-    return Question(question.text, answers[0].options, answers)
+def addressed(answer: Answer, name: str, whom: str) -> Answer:
+    """Return an answer with the options `whom` in place of the student `name`. An answer for the class stays."""
+    own = f"{option('student', name)} "
+    if not answer.options.startswith(own):
+        return answer
+    return replace(answer, options=f"{whom} {answer.options.removeprefix(own)}")

@@ -1,7 +1,7 @@
 """The commands that bring back the grades from before a command. This module has no clock and no IO.
 
 Invariant: each command is tried on a copy of the ledger. The commands for a team are offered only if every member then
-has exactly the earlier grade. So this module needs no rules about when an undo is safe.
+has exactly the earlier `Grade.total`. So this module needs no rules about when an undo is safe.
 """
 
 from collections.abc import Iterator
@@ -54,7 +54,9 @@ class _CommandTester:
     def differing(self, old: dict[str, Grade]) -> list[str]:
         """Return the members who do not have their earlier grade."""
         grades = {name: compute_grades.grade(self.ledger, name) for name in self.ledger.students if name in old}
-        return [name for name, grade in grades.items() if not (grade and grade_changes.is_same(old[name], grade))]
+        return [
+            name for name, grade in grades.items() if not (grade and grade_changes.has_same_total(old[name], grade))
+        ]
 
 
 def undo(before: Ledger, after: Ledger, old: dict[str, Grade], new: dict[str, Grade]) -> UndoPlan:
@@ -100,7 +102,9 @@ def _take_back(tester: _CommandTester, before: Ledger, earlier: dict[str, Grade]
 def _give_back_points(tester: _CommandTester, old: Grade) -> None:
     """If the same files now get fewer points from the tests, add a correction that restores the old total."""
     current = compute_grades.grade(tester.ledger, old.id)
-    if current and current.digest == old.digest and points(current.tests) < points(old.tests):
+    if old.points is None or current is None:
+        return
+    if current.digest == old.digest and points(current.tests) < points(old.tests):
         corrections = [*current.corrections, current.penalty]
         other_points = sum(each.points for each in corrections if each and each.reason != RESTORED_POINTS_REASON)
         missing = round_points(old.points - points(current.tests) - other_points)

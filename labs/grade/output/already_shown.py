@@ -5,20 +5,17 @@ from collections.abc import Collection, Iterable, Mapping
 
 from rich.text import Text
 
-from labs.grade.ledger import grade_changes, sanity_checks
-from labs.grade.ledger.compute_grades import Ledger
+from labs.grade.ledger import grade_changes
 from labs.grade.ledger.grades import Grade, Question
-from labs.grade.ledger.sanity_checks import SanityWarning
-from labs.support.text import pluralize, printable_line, truncate_middle
+from labs.support.text import printable_line, truncate_middle
 
 
 class AlreadyShown:
-    """The notes, doubts and questions about a ledger that staff have seen."""
+    """The notes and questions that staff have seen."""
 
-    def __init__(self, ledger: Ledger, grades: Mapping[str, Grade], notes: Iterable[Text]) -> None:
+    def __init__(self, grades: Mapping[str, Grade], notes: Iterable[Text]) -> None:
         self._grades = dict(grades)
         self._notes = [_parts(note) for note in notes]
-        self._doubts = set(sanity_checks.sanity_warnings(ledger, ledger, []))
 
     def new_notes(self, notes: Iterable[Text], grades: dict[str, Grade]) -> list[Text]:
         """Return the notes that say something new, and those that list a student whose grade has changed.
@@ -32,27 +29,22 @@ class AlreadyShown:
         parts = _parts(note)
         return any(parts <= earlier for earlier in self._notes)
 
-    def new_doubts(self, doubts: Iterable[SanityWarning]) -> list[SanityWarning]:
-        """Return the doubts that staff have not seen."""
-        return [doubt for doubt in doubts if doubt not in self._doubts]
-
     def new_questions(self, questions: Mapping[str, list[Question]]) -> dict[str, list[Question]]:
         """Return the questions that are new for any of their students, or whose answers have changed, by student."""
-        new = [each for name, own in questions.items() for each in own if not self._has_question(name, each)]
-        return {name: [each for each in own if each in new] for name, own in questions.items()}
+        new = {each.text for name, own in questions.items() for each in own if not self._has_question(name, each)}
+        return {name: [each for each in own if each.text in new] for name, own in questions.items()}
 
     def _has_question(self, name: str, question: Question) -> bool:
         return name in self._grades and question in self._grades[name].questions
 
-    def reminder(self, ledger: Ledger, grades: Mapping[str, Grade], has_old_warnings: bool) -> str:
+    def reminder(self, grades: Mapping[str, Grade], has_old_warnings: bool) -> str:
         """Return one sentence about all that still needs attention and is not printed again, or ""."""
         printed = self.new_questions({name: grade.questions for name, grade in grades.items()})
         asked = [name for name, grade in grades.items() if grade.questions != printed[name]]
         if asked:
             names = truncate_middle(", ".join(asked))
-            return printable_line(f"Earlier questions about {pluralize(len(asked), 'student')} are open: {names}.")
-        has_old_doubts = not self._doubts.isdisjoint(sanity_checks.sanity_warnings(ledger, ledger, []))
-        return "Earlier warnings still apply." if has_old_warnings or has_old_doubts else ""
+            return printable_line(f"Earlier questions are open for {names}.")
+        return "Earlier warnings still apply." if has_old_warnings else ""
 
 
 def _parts(note: Text) -> set[str]:

@@ -4,9 +4,11 @@ import statistics
 from typing import Final, NamedTuple
 
 from labs.grade.ledger.facts import by_team
-from labs.grade.ledger.grades import OUTCOMES, ClassResult, Grade, GradingStats, Question, TestGrade, points_text
-from labs.grade.ledger.team_questions import by_question
+from labs.grade.ledger.grades import OUTCOMES, ClassResult, Grade, GradingStats, TestGrade, points_text
+from labs.grade.ledger.shared_questions import SharedQuestion
+from labs.grade.ledger.suggested_commands import CommandBuilder
 from labs.grade.output.formatting import STATUS_LABELS, format_duration
+from labs.grade.output.result_files import STUDENTS_FOLDER
 from labs.scoring.points import ESSENTIAL_RULE, SuiteScore, by_suite
 from labs.support.html import render
 from labs.support.text import pluralize
@@ -15,26 +17,24 @@ HISTOGRAM_BINS: Final = 10
 """The number of bars in the distribution of points. Submissions with all points have an extra bar."""
 
 
-def page(result: ClassResult, students: str) -> str:
-    """Return the page. `students` is the folder with the pages of the students."""
-    count = len(result.submissions)
+def page(result: ClassResult, questions: list[SharedQuestion], commands: CommandBuilder) -> str:
+    """Return the page."""
     teams = by_team(result.submissions, lambda grade: grade)
     team_grades = [members[0] for members in teams]  # one for each team, as its members share their results
-    decided = [members for members in teams if any(not (each.is_undecided or each.dropped) for each in members)]
+    final = [members for members in teams if any(each.is_student and each.points is not None for each in members)]
     has_teams = any(grade.team or grade.split_team for grade in result.submissions)
-    noun = "student" if has_teams else "submission"
-    if count != 1:
-        noun += "s"
     return render(
         "grade/output/class_page.html",
-        title=f"{result.lab}: {count} {noun}",
+        title=f"{result.lab}: {pluralize(result.students, 'student')}",
         result=result,
-        students=students,
+        students=STUDENTS_FOLDER,
         tiles=_tiles(result),
         steps=_distribution(result),
-        failing=_failing([members[0] for members in decided]),
-        limited=_limited_suites(decided),
-        open_questions=_open_questions(result),
+        failing=_failing([members[0] for members in final]),
+        limited=_limited_suites(final),
+        questions=questions,
+        commands=commands,
+        grades={grade.id: grade for grade in result.submissions},
         has_teams=has_teams,
         essential_rule=ESSENTIAL_RULE,
         named=any(grade.name != grade.id for grade in result.submissions),
@@ -46,13 +46,6 @@ def page(result: ClassResult, students: str) -> str:
         pluralize=pluralize,
         points_text=points_text,
     )
-
-
-def _open_questions(result: ClassResult) -> list[tuple[list[Grade], Question]]:
-    """Return each question once, with the grades that it is about."""
-    grades = {grade.id: grade for grade in result.submissions}
-    questions = by_question({name: grade.questions for name, grade in grades.items()})
-    return [([grades[name] for name in names], question) for names, question in questions]
 
 
 def _limited_suites(teams: list[list[Grade]]) -> list[tuple[list[Grade], SuiteScore]]:
@@ -78,12 +71,11 @@ def _tiles(result: ClassResult) -> list[tuple[str, str]]:
             (f"{statistics.mean(points):.1f}", "average points"),
             (f"{min(points):g} to {max(points):g}", "lowest and highest points"),
         ]
-    if result.undecided:
-        tiles.append((str(result.undecided), "undecided, and not in the statistics"))
+    if result.pending:
+        tiles.append((str(result.pending), "pending, and not in the statistics"))
     for outcome in OUTCOMES:
-        number = sum(grade.outcome == outcome for grade in result.submissions)
-        if number:
-            tiles.append((str(number), outcome))
+        if number := sum(grade.outcome == outcome and grade.is_student for grade in result.submissions):
+            tiles.append((str(number), "missing, and not in the statistics" if outcome == "missing" else outcome))
     if teams := len({grade.team for grade in result.submissions} - {""}):
         tiles.append((str(teams), "team" if teams == 1 else "teams"))
     unclear = sum(bool(grade.unclear) for grade in result.submissions)

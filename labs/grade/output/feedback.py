@@ -1,57 +1,66 @@
-"""The archive that returns the students' pages to the platform from which their work came.
+"""The pages that may be sent: in an archive for the platform from which the work came, or else in a folder.
 
-A page goes in only if its grade is settled and exported, and if the platform delivers it to nobody else.
+A page goes in only if its grade is final and exported, and if it reaches nobody whom it is not about.
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from labs.archives import reproducible
+from labs.archives import reproducible, unpacking
 from labs.grade.intake import platforms
-from labs.grade.intake.export_cells import unreliable
 from labs.grade.intake.gradebook_export import ExportPlan
 from labs.grade.intake.platforms.feedback_format import Address, FeedbackFormat, Recipient, Unreachable
 from labs.grade.intake.platforms.record import Platform
+from labs.grade.intake.student_entry import safe_name
 from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.grades import Grade
 from labs.grade.ledger.student import Student
 from labs.grade.output import result_files
 from labs.grade.output.team_grade import team_grade
+from labs.support.files import remove_if_empty
 
 _NOT_EXPORTED: Final = "the page would state a grade that is not exported"
-_PARTNER_UNSETTLED: Final = "a partner's grade is not settled, and the team gets one page"
+_PARTNER_PENDING: Final = "a partner's grade is pending, and the team gets one page"
+_UNMATCHED: Final = "it is unclear whose work is whose"
 _SAME_ADDRESS: Final = "the platform cannot tell them apart"
 
 
 class FeedbackPlan(NamedTuple):
-    """What goes into the archive, and who is left out."""
+    """Which pages may be sent, and who is left out."""
 
     platform: str
-    format: FeedbackFormat
+    format: FeedbackFormat | None
+    """None if the platform takes no archive, or if there is no platform. Then the pages go into a folder."""
     pages: dict[Address, list[str]]
     """For each file, the students whom its page is about."""
     left_out: dict[str, str]
-    """The reason for each student who gets no page, by id."""
+    """The reason for each student who gets no page although the grade is final, by id."""
     with_own_points: list[str]
     """The students who get a team's page, although they have other points."""
 
     @property
-    def menu(self) -> str:
-        """Where staff upload the archive."""
-        return f"{self.platform}: {self.format.menu}"
+    def name(self) -> str:
+        """The archive or the folder, in the output folder."""
+        return result_files.FEEDBACK_FILE if self.format else result_files.FEEDBACK_FOLDER
+
+    @property
+    def use(self) -> str:
+        """What staff do with the archive or the folder."""
+        return f"{self.platform}: {self.format.menu}" if self.format else "the pages to send"
 
 
-def plan(ledger: Ledger, grades: Mapping[str, Grade], export: ExportPlan | None) -> FeedbackPlan | None:
-    """Return the plan for these grades, or None if most work is from no platform that takes feedback."""
+def plan(ledger: Ledger, grades: Mapping[str, Grade], export: ExportPlan | None) -> FeedbackPlan:
+    """Return the plan for these grades."""
     platform = _main_platform(ledger)
-    if platform.feedback is None:
-        return None
-    present = [grade for grade in grades.values() if not (grade.dropped or grade.unmatched)]
-    left_out = {name: why for name, grade in grades.items() if (why := _unsettled(grade))}
-    recipients = [_recipient(ledger.students[grade.id], platform, export) for grade in present]
-    addresses = platform.feedback.addresses(recipients, export.table if export else None)
+    present = [grade for grade in grades.values() if grade.is_student and not grade.unmatched]
+    left_out = {grade.id: _UNMATCHED for grade in grades.values() if grade.is_student and grade.unmatched}
+    if platform.feedback:
+        recipients = [_recipient(ledger.students[grade.id], platform, export) for grade in present]
+        addresses = platform.feedback.addresses(recipients, export.table if export else None)
+    else:
+        addresses = _addresses_in_folder(present)
     readers = defaultdict(list)
     for grade, address in zip(present, addresses, strict=True):
         if isinstance(address, Unreachable):
@@ -61,10 +70,11 @@ def plan(ledger: Ledger, grades: Mapping[str, Grade], export: ExportPlan | None)
     pages = {}
     for address, names in readers.items():
         members = _with_partners(ledger, names) if address.is_shared else names
-        if why := _objection(address, [grades.get(name) for name in members], export):
+        if why := _objection(address, [grades[name] for name in members], export):
             left_out = dict.fromkeys(names, why) | left_out
         else:
             pages[address] = members
+    left_out = {name: why for name, why in left_out.items() if grades[name].points is not None}
     with_own_points = []
     for address, members in pages.items():
         if address.is_shared:
@@ -73,31 +83,73 @@ def plan(ledger: Ledger, grades: Mapping[str, Grade], export: ExportPlan | None)
     return FeedbackPlan(platform.name, platform.feedback, pages, left_out, sorted(with_own_points))
 
 
-def write(out: Path, feedback: FeedbackPlan | None, ledger: Ledger, export: ExportPlan | None, lab: str) -> None:
-    """Write the archive and the pages of teams. The pages of the students must be up to date."""
+def write(out: Path, feedback: FeedbackPlan, ledger: Ledger, export: ExportPlan | None, lab: str) -> None:
+    """Write the pages of teams, and the archive or the folder. The pages of the students must be up to date."""
     pages: dict[Address, Path] = {}
-    for address, members in feedback.pages.items() if feedback else ():
+    for address, members in feedback.pages.items():
         pages[address] = result_files.student_page_file(out, ledger.students[members[0]].work.folder)
         if address.is_shared:
             pages[address] = out / result_files.TEAMS_FOLDER / pages[address].name
             grade = team_grade(ledger, members, _labels(members, export))
             result_files.write_page(pages[address], grade, lab, is_for_team=True)
-    for stale in set((out / result_files.TEAMS_FOLDER).glob("*.html")) - set(pages.values()):
-        stale.unlink()
-    if not (feedback and pages):
+    _remove_other_pages(out / result_files.TEAMS_FOLDER, pages.values())
+    if feedback.format and pages:
+        files = {each.path: feedback.format.pack(each.path, page.read_bytes()) for each, page in pages.items()}
+        result_files.write_file(out / result_files.FEEDBACK_FILE, reproducible.archive(".zip", files))
+    else:
         (out / result_files.FEEDBACK_FILE).unlink(missing_ok=True)
-        return
-    files = {address.path: feedback.format.pack(address.path, page.read_bytes()) for address, page in pages.items()}
-    result_files.write_feedback(out, reproducible.archive(".zip", files))
+    _write_folder(out, {} if feedback.format else pages, feedback, ledger)
+
+
+def _write_folder(out: Path, pages: Mapping[Address, Path], feedback: FeedbackPlan, ledger: Ledger) -> None:
+    folder = out / result_files.FEEDBACK_FOLDER
+    _remove_other_pages(folder, (folder / address.path for address in pages))
+    rows = []
+    for address, page in pages.items():
+        result_files.write_file(folder / address.path, page.read_bytes())
+        rows += [[name, ledger.students[name].work.name, address.path] for name in feedback.pages[address]]
+    if rows:
+        result_files.write_table(out / result_files.FEEDBACK_LIST, ["id", "name", "page"], sorted(rows))
+    else:
+        (out / result_files.FEEDBACK_LIST).unlink(missing_ok=True)
+
+
+def _remove_other_pages(folder: Path, pages: Iterable[Path]) -> None:
+    for stale in set(folder.glob("*.html")) - set(pages):
+        stale.unlink()
+    remove_if_empty(folder)
+
+
+def _addresses_in_folder(grades: list[Grade]) -> list[Address | Unreachable]:
+    """Give each student or team one page. It has the name of their folder or clone, so that a loop can push it there.
+
+    If that name could also mean somebody else, the page has the id of the first member instead.
+    """
+    first: dict[str, Grade] = {}
+    firsts = [first.setdefault(grade.team, grade) if grade.team else grade for grade in grades]
+    owners: dict[str, set[str]] = defaultdict(set)
+    for grade, owner in zip(grades, firsts, strict=True):
+        for name in (grade.folder, _name_of_work(grade)):
+            owners[name.casefold()].add(owner.id)
+    addresses: list[Address | Unreachable] = []
+    for owner in firsts:
+        name = _name_of_work(owner)
+        is_clear = len(owners[name.casefold()]) == 1
+        addresses.append(Address(f"{name if is_clear else owner.folder}.html", is_shared=bool(owner.team)))
+    return addresses
+
+
+def _name_of_work(grade: Grade) -> str:
+    return safe_name(unpacking.stem(Path(grade.source))) if grade.source else grade.folder
 
 
 def lines(feedback: FeedbackPlan, grades: Mapping[str, Grade]) -> Iterator[str]:
-    """Yield a line for each reason why students are not in the archive, and one for those who lack an explanation."""
+    """Yield a line for each reason why students get no page, and one for those who lack an explanation."""
     students = defaultdict(list)
     for name, reason in sorted(feedback.left_out.items()):
         students[reason].append(grades[name].name_and_id)
     for reason, names in students.items():
-        yield f"Not in {result_files.FEEDBACK_FILE} ({reason}): {'; '.join(names)}"
+        yield f"Not in {feedback.name} ({reason}): {'; '.join(names)}"
     if names := [grades[name].name_and_id for name in feedback.with_own_points]:
         heading = (
             f"Other points than on their team's page (only their own page in {result_files.STUDENTS_FOLDER} says why)"
@@ -121,39 +173,23 @@ def _recipient(student: Student, platform: Platform, export: ExportPlan | None) 
     return Recipient(work.id, work.name, work.team, export.rows.get(work.id) if export else None, hand_ins)
 
 
-def _unsettled(grade: Grade) -> str:
-    """Return why a page must not state this grade yet, or ""."""
-    if grade.dropped:
-        return "no longer in the roster"
-    if grade.unmatched:
-        return "it is unclear whose work is whose"
-    if grade.questions:
-        return "a question is open"
-    if grade.is_pending:
-        return "there is no grade yet"
-    if grade.needs_attention or unreliable(grade):
-        return "some tests have no reliable result"
-    return ""
-
-
 def _with_partners(ledger: Ledger, names: list[str]) -> list[str]:
     teams = {ledger.students[name].work.team for name in names}
     return sorted({*names, *(partner for team in teams for partner in ledger.members(team))})
 
 
-def _objection(address: Address, grades: list[Grade | None], export: ExportPlan | None) -> str:
+def _objection(address: Address, grades: list[Grade], export: ExportPlan | None) -> str:
     """Return why the file at this address gets no page, or "". `grades` are those of the students who may see it.
 
     A team's page does not state the grade of any member. So one member who is excused does not hold it back.
     """
-    settled = [grade for grade in grades if grade and not _unsettled(grade)]
     if len(grades) > 1 and not address.is_shared:
         return _SAME_ADDRESS
-    if len(settled) < len(grades):
-        return _PARTNER_UNSETTLED
-    if len({grade.digest for grade in settled}) > 1:
+    if any(grade.points is None for grade in grades):
+        return _PARTNER_PENDING
+    if len({grade.digest for grade in grades}) > 1:
         return "the members were graded for different work, and the team gets one page"
-    if export and not any(grade.id in export.exported for grade in settled):
+    if export and not any(grade.id in export.exported for grade in grades):
         return _NOT_EXPORTED
     return ""
 

@@ -39,7 +39,7 @@ def write(grade: Grade, environment: Mapping[str, str] = os.environ, lab: str = 
     """Write the outputs and the summary of this step. Under Classroom 50, also write `./result.json`."""
     encoded = base64.b64encode(json.dumps(results(grade)).encode()).decode()
     with Path(environment["GITHUB_OUTPUT"]).open("a") as output:
-        output.write(f"result={encoded}\npoints={grade.points:g}\nmax_points={grade.max_points}\n")
+        output.write(f"result={encoded}\npoints={grade.total:g}\nmax_points={grade.max_points}\n")
     if "GITHUB_STEP_SUMMARY" in environment:
         with Path(environment["GITHUB_STEP_SUMMARY"]).open("a") as output:
             output.write(summary(grade, lab))
@@ -84,7 +84,7 @@ def results(grade: Grade) -> dict[str, Any]:
     lost = {score.failed_essential[0].id: score.earned - score.points for score in limited}
     return {
         "version": 1,
-        "status": "pass" if grade.points == grade.max_points else "fail",
+        "status": "pass" if grade.total == grade.max_points else "fail",
         "max_score": grade.max_points,
         "tests": [
             {
@@ -104,7 +104,7 @@ def results(grade: Grade) -> dict[str, Any]:
 
 def summary(grade: Grade, lab: str = "") -> str:
     """Return the grade as Markdown, with a table of the tests. `lab` names the graded lab."""
-    lines = [f"## {grade.points:g} of {points_text(grade.max_points)}", ""]
+    lines = [f"## {grade.total:g} of {points_text(grade.max_points)}", ""]
     if grade.remarks:
         lines += [_plain(grade.remarks), ""]
     for label, text in provenance.facts(grade, lab):

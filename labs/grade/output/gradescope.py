@@ -1,7 +1,13 @@
-"""Convert a grade to the `results.json` that Gradescope expects from an autograder."""
+"""Convert a grade to the `results.json` that Gradescope expects from an autograder.
+
+An autograder has nobody to ask, so it reports what has run. Students see hidden tests only after staff publish the
+grades, and until then Gradescope hides the total, too. So the text at the top says nothing about these tests.
+"""
 
 from collections.abc import Iterator
 from typing import Any, Final
+
+from msgspec.structs import replace
 
 from labs.grade.ledger.grades import Grade, TestGrade, points_text
 from labs.grade.output import formatting, provenance
@@ -16,7 +22,7 @@ def results(grade: Grade, lab: str = "") -> dict[str, Any]:
     """Return the content of the file. `lab` names the graded lab."""
     facts = [f"{label}: {text}" for label, text in provenance.facts(grade, lab)]
     return {
-        "score": grade.points,
+        "score": grade.total,
         "execution_time": round(grade.seconds),
         "output": "\n".join([_headline(grade), *facts]),
         "output_format": "text",
@@ -37,10 +43,16 @@ def _headline(grade: Grade) -> str:
         return (
             f"This is not a grade: {grade.remarks}\nIf that is a mistake of yours, submit again. Otherwise tell staff."
         )
-    passed = f"{grade.count('passed')} of {pluralize(len(grade.tests), 'test')} passed"
-    before = f"before: {points_text(grade.before)}" if grade.before is not None else ""
-    unclear = f"{len(grade.unclear)} inconclusive: submit again, or ask staff to grade again" if grade.unclear else ""
-    return "\n".join(line for line in (grade.remarks, passed, unclear, before) if line)
+    public = replace(grade, tests=[test for test in grade.tests if not test.hidden])
+    has_hidden_tests = len(public.tests) < len(grade.tests)
+    if has_hidden_tests:  # the note is about the runs of all tests
+        note = "the time limit was reached" if grade.outcome == "timed out" else grade.remark
+        public = replace(public, note=grade.note if grade.outcome == "refused" else note, points=None, before=None)
+    passed = f"{public.count('passed')} of {pluralize(len(public.tests), 'test')} passed"
+    hidden = "The results of the hidden tests appear when the grades are published." if has_hidden_tests else ""
+    before = f"before: {points_text(public.before)}" if public.before is not None else ""
+    unclear = f"{len(public.unclear)} inconclusive: submit again, or ask staff to grade again" if public.unclear else ""
+    return "\n".join(line for line in (public.remarks, passed, hidden, unclear, before) if line)
 
 
 def _tests(grade: Grade) -> Iterator[dict[str, Any]]:
@@ -54,7 +66,7 @@ def _tests(grade: Grade) -> Iterator[dict[str, Any]]:
             "output": _output(test),
             "output_format": "text",
             "tags": [test.suite, f"part {test.part}"],
-            "visibility": "visible",
+            "visibility": "after_published" if test.hidden else "visible",
         }
         if test.status in STATUSES:
             entry |= {"status": STATUSES[test.status], "score": test.points, "max_score": test.max_points}

@@ -4,6 +4,7 @@ import csv
 import io
 import re
 from collections import Counter
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 from xml.etree import ElementTree
@@ -12,7 +13,7 @@ import msgspec
 
 from labs.grade.intake import gradebook_export, kept_columns, spreadsheet
 from labs.grade.ledger.grades import ClassResult, Grade, TestGrade
-from labs.grade.output import class_page, gradescope, student_page
+from labs.grade.output import gradescope, student_page
 from labs.scoring.points import percent
 
 RESULTS_FILE: Final = "results.json"
@@ -20,16 +21,19 @@ GRADES_FILE: Final = "grades.csv"
 TESTS_FILE: Final = "tests.csv"
 ROSTER_FILE: Final = kept_columns.ROSTER_FILE
 IMPORT_FILE: Final = "import.csv"
-"""The roster with the points, to be imported into the program that it came from."""
+"""The final grades that the roster lacks, to be imported into the program that it came from."""
 IMPORT_WORKBOOK: Final = "import.xlsx"
-"""The same as a workbook, if the roster is one."""
+"""If the roster is a workbook, that workbook with these grades."""
 FEEDBACK_FILE: Final = "feedback.zip"
 """The students' pages, to be uploaded to the platform that their work came from."""
+FEEDBACK_FOLDER: Final = "feedback"
+"""The pages that may be sent, if the platform takes no `FEEDBACK_FILE`. `FEEDBACK_LIST` says who gets which."""
+FEEDBACK_LIST: Final = "feedback.csv"
 JUNIT_FILE: Final = "junit.xml"
 CLASS_PAGE: Final = "index.html"
 STUDENTS_FOLDER: Final = "students"
 TEAMS_FOLDER: Final = "teams"
-"""The pages that a whole team gets in `FEEDBACK_FILE`. Each is named after the team's first member."""
+"""The pages that a whole team gets. Each is named after the team's first member."""
 GRADESCOPE_FOLDER: Final = "gradescope"
 RUNS_FOLDER: Final = "runs"
 SUBMISSIONS_FOLDER: Final = "submissions"
@@ -39,36 +43,40 @@ _NOT_IN_XML: Final = re.compile(r"[^\t\n\r -\ud7ff\ue000-\ufffd\U00010000-\U0010
 
 
 def write_roster(out: Path, file: Path, earlier: kept_columns.Memory) -> None:
-    """Copy the roster, and store what the `earlier` ones said. `write_class` writes it again with the points."""
-    if earlier.students:
-        _write(out / kept_columns.MEMORY_FILE, msgspec.json.encode(earlier))
+    """Copy the roster, and store what the `earlier` ones said."""
+    if earlier.students or earlier.joined:
+        write_file(out / kept_columns.MEMORY_FILE, msgspec.json.encode(earlier))
     else:
         (out / kept_columns.MEMORY_FILE).unlink(missing_ok=True)
-    _write(out / ROSTER_FILE, file.read_bytes())
+    write_file(out / ROSTER_FILE, file.read_bytes())
 
 
-def write_class(out: Path, result: ClassResult, plan: gradebook_export.ExportPlan | None = None) -> None:
-    """Write the files about the whole class. `plan` is the export, if there is a roster."""
-    _write(out / RESULTS_FILE, _json(result))
-    _write(out / GRADES_FILE, grade_book(result).encode())
-    _write(out / TESTS_FILE, points_by_test(result).encode())
-    _write(out / JUNIT_FILE, junit(result))
-    _write(out / CLASS_PAGE, class_page.page(result, STUDENTS_FOLDER).encode())
-    if plan is None:
-        return
-    _write(out / IMPORT_FILE, plan.content)
-    if plan.workbook:
-        _write(out / IMPORT_WORKBOOK, plan.workbook)
-    elif (out / IMPORT_WORKBOOK).exists():
-        plan.lines.append(
-            f"{IMPORT_WORKBOOK} is not kept up to date, as the roster is not a workbook. Use {IMPORT_FILE}."
-        )
+def write_class(out: Path, result: ClassResult, page: str) -> None:
+    """Write the files about the whole class. `page` is its HTML page."""
+    write_file(out / RESULTS_FILE, _json(result))
+    write_file(out / GRADES_FILE, grade_book(result).encode())
+    write_file(out / TESTS_FILE, points_by_test(result).encode())
+    write_file(out / JUNIT_FILE, junit(result))
+    write_file(out / CLASS_PAGE, page.encode())
 
 
-def write_student(out: Path, grade: Grade, gradescope_file: Path | None = None, lab: str = "") -> None:
+def write_import(out: Path, plan: gradebook_export.ExportPlan | None) -> None:
+    """Write the files to import. Those of an earlier command are removed, because they would repeat its grades."""
+    for name, content in ((IMPORT_FILE, plan and plan.content), (IMPORT_WORKBOOK, plan and plan.workbook)):
+        if content:
+            write_file(out / name, content)
+        else:
+            (out / name).unlink(missing_ok=True)
+
+
+def write_student(out: Path, grade: Grade, lab: str = "") -> None:
     """Write the files about one submission. `lab` names the graded lab."""
     write_page(student_page_file(out, grade.folder), grade.for_student(), lab)
-    write_gradescope(out, grade, gradescope_file, lab)
+    file = out / GRADESCOPE_FOLDER / f"{grade.folder}.json"
+    if grade.points is None:
+        file.unlink(missing_ok=True)
+    else:
+        write_file(file, _json(gradescope.results(grade.for_student(), lab)))
 
 
 def student_page_file(out: Path, folder: str) -> Path:
@@ -80,12 +88,13 @@ def write_page(file: Path, shown: Grade, lab: str, is_for_team: bool = False) ->
     """Write the page of a student or a team, unless it is up to date."""
     stamp = student_page.cache_stamp(shown, lab)
     if not (file.is_file() and file.read_bytes().endswith(stamp)):
-        _write(file, student_page.page(shown, lab, is_for_team).encode() + stamp)
+        write_file(file, student_page.page(shown, lab, is_for_team).encode() + stamp)
 
 
-def write_feedback(out: Path, archive: bytes) -> None:
-    """Write the archive of pages."""
-    _write(out / FEEDBACK_FILE, archive)
+def write_table(file: Path, head: list[str], rows: Iterable[list[str]]) -> None:
+    """Write a table for a spreadsheet."""
+    escaped = [list(map(spreadsheet.escape_formula, row)) for row in rows]
+    write_file(file, spreadsheet.as_csv([head, *escaped], ",", "utf-8-sig"))
 
 
 def remove_student(out: Path, folder: str) -> None:
@@ -94,20 +103,17 @@ def remove_student(out: Path, folder: str) -> None:
     (out / GRADESCOPE_FOLDER / f"{folder}.json").unlink(missing_ok=True)
 
 
-def write_gradescope(out: Path, grade: Grade, also: Path | None = None, lab: str = "") -> None:
-    """Write a submission's results for Gradescope, with a copy in the file `also`. Some tests may not have run yet."""
-    content = _json(gradescope.results(grade.for_student(), lab))
-    _write(out / GRADESCOPE_FOLDER / f"{grade.folder}.json", content)
-    if also is not None:
-        # The results contain the seed. Servers cannot read the output folder, but this file lies outside of it.
-        _write(also, content, mode=0o600)
+def write_autograder_result(file: Path, grade: Grade, lab: str) -> None:
+    """Write the file that Gradescope expects from an autograder. Some tests may not have run yet."""
+    # The results contain the seed. Servers cannot read the output folder, but this file lies outside of it.
+    write_file(file, _json(gradescope.results(grade.for_student(), lab)), mode=0o600)
 
 
 def _json(value: object) -> bytes:
     return msgspec.json.format(msgspec.json.encode(value), indent=2) + b"\n"
 
 
-def _write(file: Path, content: bytes, mode: int = 0o666) -> None:
+def write_file(file: Path, content: bytes, mode: int = 0o666) -> None:
     """Write a file, unless it has this content already. Other programs never see a half-written file."""
     if file.is_file() and file.read_bytes() == content:
         return
@@ -129,14 +135,14 @@ def grade_book(result: ClassResult) -> str:
     table.writerow((*head, "days_late") if result.due else head)
     for grade in result.submissions:
         points = share = ""
-        if not grade.is_pending:
+        if grade.points is not None:
             points = f"{grade.points:g}"
             share = f"{percent(grade.points, grade.max_points):.1f}" if grade.max_points else ""
-        before = "" if grade.before is None else f"{grade.before:g}"
+        before = "" if grade.before is None or grade.points is None else f"{grade.before:g}"
         row = [grade.id, grade.name, points, str(grade.max_points), share, grade.outcome]
         note = " ".join(grade.remarks.split())
-        if grade.is_undecided and not grade.is_pending:
-            note = f"{note}; undecided".removeprefix("; ")
+        if grade.points is None:
+            note = f"pending, because {grade.pending_reason}; {note}".removesuffix("; ")
         row += [str(len(grade.unclear)), before, grade.version, note]
         if result.due:
             row.append("" if grade.days_late is None else str(grade.days_late))
@@ -154,7 +160,7 @@ def points_by_test(result: ClassResult) -> str:
     tests = result.submissions[0].tests if result.submissions else []  # all grades have the same tests
     table.writerow(map(spreadsheet.escape_formula, ["id", "name", *_test_headings(tests)]))
     for grade in result.submissions:
-        points = ["" if grade.is_pending else f"{test.points:g}" for test in grade.tests]
+        points = ["" if grade.points is None else f"{test.points:g}" for test in grade.tests]
         table.writerow(map(spreadsheet.escape_formula, [grade.id, grade.name, *points]))
     return text.getvalue()
 

@@ -23,12 +23,18 @@ from labs.support.text import pluralize
 
 MAX_EXPANDED_FAILURES: Final = 4
 """If a page has more failures than this, each explanation opens with a click."""
+_WHY_PENDING: Final = {
+    "missing": "we have found no work of yours so far",
+    "not tested": "your work is still to be tested",
+    "not built": "the grading machine could not build or run your work",
+    "held": "staff have to decide how your work is graded",
+}
 
 
 def page(grade: Grade, lab: str = "", is_for_team: bool = False) -> str:
     """Return the page. `lab` names the graded lab. The grade of a team comes from `team_grade`."""
     name = (grade.team or "Your team") if is_for_team else grade.name_and_id
-    score = "no grade yet" if grade.is_pending else f"{grade.points:g} of {points_text(grade.max_points)}"
+    score = "no grade yet" if grade.points is None else f"{grade.points:g} of {points_text(grade.max_points)}"
     first = next((test for test in failures_in_order(grade.tests) if test.message and not test.hidden), None)
     return render(
         "grade/output/student_page.html",
@@ -77,12 +83,8 @@ def _code_digest() -> bytes:
 
 def _sentence(grade: Grade, you_have: str) -> str:
     """Say how the points come about."""
-    if grade.outcome == "not built":
-        return "You have no grade yet, because the grading machine could not build or run your work."
-    if grade.outcome == "held":
-        return "You have no grade yet, because staff have to decide how your work is graded."
-    if grade.is_awaited:
-        return f"You have no grade yet. Your work is due {grade.timing.own_due}."
+    if grade.points is None:
+        return f"You have no grade yet, because {_WHY_PENDING.get(grade.outcome, 'staff have to check something')}."
     parts = [f"{each.points:+g} ({each.reason})" for each in (*grade.corrections, grade.penalty) if each]
     sentence = f"{you_have} {grade.points:g} of {points_text(grade.max_points)}"
     if grade.max_points not in (0, 100):

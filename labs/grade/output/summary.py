@@ -1,7 +1,7 @@
 """The lines that `lab grade` and `lab regrade` print at the end."""
 
 import statistics
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -9,35 +9,36 @@ from rich.console import Console
 from rich.text import Text
 
 from labs.course import Course
-from labs.course.version_hash import suite_version
+from labs.course.version_hash import suite_version, test_versions
 from labs.grade.intake.gradebook_export import ExportPlan
 from labs.grade.ledger import (
     compute_grades,
     deadlines,
+    finality,
     grade_changes,
-    held_grades,
     sanity_checks,
-    staff_questions,
-    team_questions,
+    shared_questions,
+    work_questions,
 )
 from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.facts import by_team
-from labs.grade.ledger.grades import ClassResult, Grade, GradingStats, Question, points_text
+from labs.grade.ledger.grades import Answer, ClassResult, Grade, GradingStats, Question, points_text
+from labs.grade.ledger.journal import now
 from labs.grade.ledger.student import Student
 from labs.grade.ledger.suggested_commands import CommandBuilder
 from labs.grade.ledger.undo import undo
 from labs.grade.output import result_files
 from labs.grade.output.already_shown import AlreadyShown
+from labs.grade.output.feedback import FeedbackPlan
 from labs.sandbox import layers
 from labs.scoring.points import percent
 from labs.scoring.results import Points
-from labs.support import soft_limits
 from labs.support.paths import display_path
-from labs.support.text import pluralize, printable, printable_line, truncate_middle
+from labs.support.text import pluralize, printable_line, truncate_middle
 
 MAX_NAMES_SHOWN: Final = 10
-AnswerCommand = Callable[[str], str]
-"""Returns the command for the options of an answer, or "" if there is none."""
+AnswerCommand = Callable[[Answer], str]
+"""Returns the command for an answer, or "" if there is none."""
 
 
 def overview(result: ClassResult, grading_stats: Sequence[GradingStats]) -> Iterator[Text]:
@@ -55,56 +56,53 @@ def notes(course: Course, result: ClassResult, commands: CommandBuilder, export:
         named = ", ".join(f"{layer} ({layers.LAYER_DESCRIPTIONS[layer]})" for layer in missing)
         explanation = layers.explain_missing_layers(missing)
         yield Text(f"the sandbox of this machine lacks {named}: {explanation}. See docs/staff/sandbox.md", "yellow")
-    if older := sum(_is_from_older_tests(course, grade) for grade in result.submissions):
+    first_tests = result.submissions[0].tests if result.submissions else []  # all grades have the same tests
+    hidden_versions = test_versions(course, (test.id for test in first_tests if test.hidden))
+    if older := sum(_is_from_older_tests(course, grade, hidden_versions) for grade in result.submissions):
         verb = "is" if older == 1 else "are"
         yield Text(
             f"{older} of {pluralize(len(result.submissions), 'grade')} {verb} from an older version of the tests or "
             f"the harness, at least in part. To see whose would change: {commands.regrade('--dry-run')}"
         )
-    if unclear := sum(bool(grade.unclear) for grade in result.submissions):
-        again = commands.regrade("--only inconclusive")
-        yield Text(f"{pluralize(unclear, 'submission')} had inconclusive tests. To run these again: {again}", "yellow")
-    if failed := [grade.id for grade in result.submissions if grade.harness_failed]:
-        message = (
-            f"The harness failed for {truncate_middle(', '.join(failed))}, so their points may be too low. "
-            f"The errors are in their results. To grade again: {commands.regrade()}"
-        )
-        yield Text(printable(message), "red")
-    for line in _not_built(result):
-        yield Text(printable(line), "yellow")
+    if failed := [grade.id for grade in result.submissions if grade.not_loaded]:
+        advice = "If it works on the student's machine, see docs/staff/regrading.md"
+        yield Text(printable_line(f"Did not build or import: {truncate_middle(', '.join(failed))}. {advice}"), "yellow")
     if export:
-        for line in export.lines:
-            yield Text(printable_line(line), "yellow" if export.needs_attention else "")
-    elif unmatched := [grade.id for grade in result.submissions if grade.unmatched]:
-        yield Text(printable_line(f"Not matched to one student: {', '.join(unmatched)}"), "yellow")
+        yield from (Text(printable_line(line)) for line in export.lines)
+        yield from (Text(printable_line(f"Please check: {line}"), "yellow") for line in export.warnings)
 
 
-def _is_from_older_tests(course: Course, grade: Grade) -> bool:
+def _is_from_older_tests(course: Course, grade: Grade, hidden_versions: Mapping[str, str]) -> bool:
     """Whether a test or the harness has changed since it gave this grade.
 
     Results without a `suite_version` are from an earlier release, and so from an older harness.
     """
-    tested = (test for test in grade.tests if test.ran or test.suite_version)
-    return grade.outcome != "held" and any(test.suite_version != suite_version(course, test.suite) for test in tested)
+    tested = [test for test in grade.tests if test.ran or test.suite_version]
+    has_older_suite = any(test.suite_version != suite_version(course, test.suite) for test in tested)
+    has_older_hidden_test = any(hidden_versions.get(test.id) not in (None, "", test.version) for test in tested)
+    return grade.outcome != "held" and (has_older_suite or has_older_hidden_test)
 
 
-def files(out: Path, export: ExportPlan | None, feedback_menu: str) -> Iterator[Text]:
-    """Yield the paths of the main files. `feedback_menu` says where the platform takes the archive of pages."""
-    names = {"grades": result_files.GRADES_FILE, "import": result_files.IMPORT_FILE, "page": result_files.CLASS_PAGE}
-    if export and export.workbook:
-        names["Excel"] = result_files.IMPORT_WORKBOOK
-    names["feedback"] = result_files.FEEDBACK_FILE
-    paths = {label: display_path(out / name) for label, name in names.items() if (out / name).is_file()}
+def files(out: Path, feedback: FeedbackPlan) -> Iterator[Text]:
+    """Yield the paths of the main files."""
+    names = {
+        "grades": result_files.GRADES_FILE,
+        "import": result_files.IMPORT_FILE,
+        "page": result_files.CLASS_PAGE,
+        "Excel": result_files.IMPORT_WORKBOOK,
+        "feedback": feedback.name,
+    }
+    paths = {label: display_path(out / name) for label, name in names.items() if (out / name).exists()}
     width = max(map(len, paths), default=0) + 2
     for label, path in paths.items():
-        yield Text(f"{label:<{width}}{path}" + (f"  ({feedback_menu})" if label == "feedback" else ""))
+        yield Text(f"{label:<{width}}{path}" + (f"  ({feedback.use})" if label == "feedback" else ""))
 
 
 def _about_points(result: ClassResult, sorted_points: list[Points]) -> Iterator[str]:
     lowest, highest = sorted_points[0], sorted_points[-1]
     median = statistics.median(sorted_points)
-    size = f"{pluralize(len(result.submissions), 'submission')}, {pluralize(result.tests, 'test')}"
-    without = f" (without {result.undecided} undecided)" if result.undecided else ""
+    size = f"{pluralize(result.students, 'student')}, {pluralize(result.tests, 'test')}"
+    without = f" (without {result.pending} pending)" if result.pending else ""
     yield f"{size}: {lowest:g} to {highest:g} of {points_text(result.max_points)}, median {median:g}{without}"
     if result.original:
         low, middle, high = (percent(each, result.max_points) for each in (lowest, median, highest))
@@ -138,7 +136,7 @@ def show_decisions(
     dry_answer: AnswerCommand | None = None,
     shown: AlreadyShown | None = None,
 ) -> bool:
-    """Print what staff have to decide, and then the grades that change. Return whether anything needs attention.
+    """Print what staff have to decide, and then the grades that change. Return whether anything needs an answer.
 
     Every command ends with these lines. `before` and `after` are the ledgers before and after the command. `new` has
     the grades of `after`, with their questions. In a dry run, `commands` is None: its facts are not saved, so the
@@ -151,16 +149,17 @@ def show_decisions(
     if shown is None or before.deadline != after.deadline:
         for line in _about_deadline(before, after):
             say(line)
-    old = grade_changes.earlier_grades(before)
+    old = _seen_grades(before)
     changed = grade_changes.changes(old, new)
+    questions = {name: grade.questions for name, grade in new.items()}
+    if commands is None:  # a real run would go on to test the new work
+        changed = [change for change in changed if change.new.outcome != "not tested"]
+        questions = {name: [each for each in own if each.key != "not tested"] for name, own in questions.items()}
     doubts = list(sanity_checks.sanity_warnings(before, after, changed))
-    for doubt in shown.new_doubts(doubts) if shown else doubts:
-        say(f"Please check: {doubt.text}", "yellow")
-        if commands and doubt.answer:
-            say(f"    if all is right: {commands.regrade(doubt.answer)}")
-    questions = _open_questions(after, new, is_dry_run=commands is None)
+    for doubt in doubts:
+        say(f"Please check: {doubt}", "yellow")
     to_ask = shown.new_questions(questions) if shown else questions
-    _show_questions(say, "Please decide", to_ask, commands.regrade if commands else dry_answer)
+    _show_questions(say, after, to_ask, commands.answer if commands else dry_answer)
     if changed:
         verb = "has changed" if len(changed) == 1 else "have changed"
         if commands is None:
@@ -183,6 +182,12 @@ def show_decisions(
     return bool(doubts) or any(questions.values())
 
 
+def _seen_grades(ledger: Ledger) -> dict[str, Grade]:
+    """Return the grades that staff have seen. A student whose first work is still to be tested has none."""
+    grades = finality.grades(ledger, now()).items()
+    return {name: each for name, each in grades if each.outcome != "not tested" or ledger.students[name].last_grade}
+
+
 def _about_deadline(before: Ledger, after: Ledger) -> Iterator[str]:
     has_changed = before.deadline.due and before.deadline != after.deadline
     if after.deadline.due or has_changed:
@@ -201,59 +206,36 @@ def _about_deadline(before: Ledger, after: Ledger) -> Iterator[str]:
         yield f"{hand_ins} {verb} no time. Nothing points to lateness, so {subject} assumed to be on time."
 
 
-def _open_questions(ledger: Ledger, grades: dict[str, Grade], is_dry_run: bool) -> dict[str, list[Question]]:
-    """Return the open questions by student. In a dry run, new work has no grade yet."""
-    waiting = [name for name, each in ledger.students.items() if is_dry_run and name not in grades and not each.dropped]
-    new = {name: staff_questions.hand_in_questions(ledger, ledger.students[name]) for name in waiting}
-    questions = {name: grade.questions for name, grade in grades.items()} | team_questions.merged(ledger, new)
-    return dict(sorted(questions.items()))
-
-
 def show_held(ledger: Ledger, heading: str, command: AnswerCommand | None = None) -> None:
     """Name the held work before any test runs."""
     present = sorted(name for name, student in ledger.students.items() if not student.dropped)
-    questions = {name: list(held_grades.about_choices(ledger, name)) for name in present}
-    _show_questions(lambda text, _: print(printable_line(text), flush=True), heading, questions, command)
+    questions = {name: list(work_questions.about_choices(ledger, ledger.students[name].work)) for name in present}
+    _show_questions(lambda text, _: print(printable_line(text), flush=True), ledger, questions, command, heading)
 
 
 def _show_questions(
-    say: Callable[[str, str], None], heading: str, questions: dict[str, list[Question]], command: AnswerCommand | None
+    say: Callable[[str, str], None],
+    ledger: Ledger,
+    questions: dict[str, list[Question]],
+    command: AnswerCommand | None,
+    heading: str = "",
 ) -> None:
-    for names, question in _shared(questions):
-        say(f"{heading}: {names}: {question.text}", "yellow")
+    for question in shared_questions.share(ledger, questions):
+        names, rest = ", ".join(question.students[:MAX_NAMES_SHOWN]), question.students[MAX_NAMES_SHOWN:]
+        if rest:
+            names += f" and {len(rest)} more"
+        say(f"{heading or question.heading}: {names}: {question.text}", "yellow")
+        for detail in question.details:
+            say(f"    - {detail}", "")
         for answer in question.answers:
-            if command and (line := command(answer.options)):
+            if command and (line := command(answer)):
                 say(f"    {answer.label}: {line}", "")
-
-
-def _shared(questions: dict[str, list[Question]]) -> Iterator[tuple[str, Question]]:
-    """Yield each question once, with the names of the students whom it is about."""
-    for names, question in team_questions.by_question(questions):
-        shown, rest = ", ".join(names[:MAX_NAMES_SHOWN]), names[MAX_NAMES_SHOWN:]
-        yield f"{shown} and {len(rest)} more" if rest else shown, question
 
 
 def _from_to(change: grade_changes.GradeChange) -> str:
     old, new = change.old, change.new
-    before = "no grade" if old.is_pending else f"{old.points:g}"
-    if old.max_points != new.max_points and not old.is_pending:
+    before = "no grade" if old.points is None else f"{old.points:g}"
+    if old.max_points != new.max_points and old.points is not None:
         before += f" of {old.max_points}"
-    after = "no grade" if new.is_pending else f"{new.points:g} of {new.max_points}"
+    after = "no grade" if new.points is None else f"{new.points:g} of {new.max_points}"
     return f"from {before} to {after}"
-
-
-def _not_built(result: ClassResult) -> Iterator[str]:
-    """Name the work that was not built, with what staff can do."""
-    students: dict[str, list[str]] = {}
-    for grade in result.submissions:
-        if grade.outcome == "not built":
-            students.setdefault(grade.note, []).append(grade.id)
-    for note, names in students.items():
-        yield f"No grade for {truncate_middle(', '.join(names))}: {note}"
-    if any(note.startswith(soft_limits.PREFIX) for note in students):
-        yield "Raise that limit, which lab doctor shows, too. Then run the same lab grade again."
-    if any(not note.startswith(soft_limits.PREFIX) for note in students):
-        yield "Install what is missing, or correct the submission. Then run the same lab grade again."
-    if failed := [grade.id for grade in result.submissions if grade.not_loaded]:
-        advice = "If it works on the student's machine, see docs/staff/regrading.md"
-        yield f"Did not build or import: {truncate_middle(', '.join(failed))}. {advice}"

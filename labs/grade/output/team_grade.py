@@ -22,7 +22,7 @@ _MIN_WORD_LENGTH: Final = 3
 
 
 def team_grade(ledger: Ledger, members: Sequence[str], labels: Iterable[str]) -> Grade:
-    """Return what all these students may see of the grade for their common work.
+    """Return what all these students may see of the grade for their common work. Their grades must be final.
 
     `labels` are their names and ids in the roster. The grade has none of them, and is named after the team.
     """
@@ -43,11 +43,12 @@ def team_grade(ledger: Ledger, members: Sequence[str], labels: Iterable[str]) ->
         before=None,
         legacy_grade=None,
     )
-    grade = compute_grades.grade(common, work.id)
-    assert grade, "the members have a grade"
+    grade = compute_grades.grade_so_far(common, work.id)
     team = work.team if _hide(work.team, words) == work.team else ""
     tests = [replace(test, before=None) for test in grade.tests]
-    return replace(grade, id="", name="", folder="", source="", team=team, tests=tests).for_student()
+    return replace(
+        grade, id="", name="", folder="", source="", team=team, tests=tests, points=grade.total
+    ).for_student()
 
 
 def _common_corrections(students: list[Student]) -> dict[str, Adjustment]:

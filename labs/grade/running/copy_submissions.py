@@ -87,6 +87,7 @@ class Submission:
             late=entry.late,
             team=entry.team,
             unmatched=entry.unmatched,
+            is_stray=entry.is_stray,
             by=entry.by,
             platform=entry.platform,
             platform_marks_late=platforms.named(entry.platform).download.lateness is LatenessSource.MARK_IN_DOWNLOAD,
@@ -385,7 +386,7 @@ def set_aside(
 def _is_absent(work: Work) -> bool:
     """Whether a student has no work.
 
-    This includes a student without files who is marked as unmatched because the team's name may be misspelt.
+    Up to 0.9.0, a student without files was marked as unmatched if the name of the team seemed misspelt.
     """
     return work.is_missing or (work.unmatched and bool(work.team) and not work.digest)
 

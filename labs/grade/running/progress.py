@@ -115,7 +115,7 @@ class ProgressTable:
     def _render(self) -> RenderableType:
         bar = Table.grid()  # without the table, no line break would follow the progress bar
         bar.add_row(ProgressBar(total=self._total, completed=self._finished(), width=60))
-        table = Table("Submission", "Tests", "", "Points so far", "Seconds", box=None, padding=(0, 2, 0, 0))
+        table = Table("Submission", "Tests", "", "Passed", "Seconds", box=None, padding=(0, 2, 0, 0))
         for name, submission in self._running.items():
             table.add_row(*_cells(name, submission))
         latest = list(self._done.values())[-MAX_FINISHED_ROWS:]
@@ -136,24 +136,22 @@ class ProgressTable:
 def _cells(name: str, submission: _RunningSubmission) -> Iterator[RenderableType]:
     ran = len({attempt.test for attempt in submission.attempts})
     failed = len({attempt.test for attempt in submission.attempts if attempt.status in ("failed", "error")})
-    points = sum(attempt.points for attempt in submission.attempts if attempt.status == "passed")
+    passed = len({attempt.test for attempt in submission.attempts if attempt.status == "passed"})
     yield Text(name)
     yield f"{ran} of {submission.tests}"
     yield Text(f"{failed} failed" if failed else "", "red")
-    yield f"{points:g}"
+    yield str(passed)
     yield f"{time.monotonic() - submission.began:.0f}"
 
 
 def _line(grade: Grade) -> Text:
-    """Describe the result of a submission in one line."""
-    failed = grade.count("failed", "error")
+    """Describe the results of a submission in one line. It has no points, because the grade may not be final."""
+    passed = f"  {grade.count('passed')} of {pluralize(len(grade.tests), 'test')} passed" if grade.has_results else ""
     return Text.assemble(
-        ("     ?" if grade.outcome in ("not built", "held") else f"{grade.points:>6g}", "bold"),
-        f" of {grade.max_points}  {_plain(grade.id)}",
-        f" ({_plain(grade.name)})" if grade.name != grade.id else "",
-        (f"  {failed} of {pluralize(len(grade.tests), 'test')} failed" if failed else "", "red"),
+        (_plain(grade.label), "bold"),
+        (passed, "red" if grade.count("failed", "error") else ""),
         (f"  {len(grade.unclear)} inconclusive" if grade.unclear else "", "yellow"),
-        (f"  {_plain(grade.remarks)}" if grade.remarks else "", OUTCOME_COLOURS[grade.outcome]),
+        (f"  {_plain(grade.note)}" if grade.note else "", OUTCOME_COLOURS[grade.outcome]),
         f"  {grade.seconds:.0f} s" if grade.seconds >= 0.5 else "",
     )
 

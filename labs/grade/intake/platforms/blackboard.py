@@ -21,7 +21,7 @@ from labs.grade.intake.platforms.list_format import (
     select_columns,
 )
 from labs.grade.intake.platforms.record import Platform
-from labs.grade.intake.spreadsheet import as_csv
+from labs.grade.intake.spreadsheet import Row, as_csv
 
 _NAME: Final = re.compile(r"(?P<head>[^_]*_.+?)_[^\W\d_]+_(?P<time>\d{4}(-\d\d){5})(_.*|\.txt)")
 _GRADES: Final = re.compile(r"\|\d+$")
@@ -74,16 +74,13 @@ class _BlackboardWriter(ListWriter):
             return True
         return any(_GRADES.search(heading) for heading in self.table.head)
 
-    def without_grade(self, cells: list[str], position: int) -> None:
-        return None
-
-    def write(self, rows: list[list[str]], position: int) -> bytes:
+    def write(self, rows: list[Row], position: int) -> bytes:
         """The columns about the student come first. Each column of grades may be followed by its comments."""
         head = self.table.head
         first_grades = next((each for each, heading in enumerate(head) if _GRADES.search(heading)), len(head))
-        rows = select_columns(rows, sorted({*range(first_grades), *self.table.student_columns, position}))
+        cells = select_columns(rows, sorted({*range(first_grades), *self.table.student_columns, position}))
         # Blackboard takes tabs only in a file whose name ends in .xls.
-        return as_csv(rows, ",", "utf-8-sig", quoted=True)
+        return as_csv(cells, ",", "utf-8-sig", quoted=True)
 
 
 PLATFORM: Final = Platform(

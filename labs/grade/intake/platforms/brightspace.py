@@ -19,7 +19,7 @@ from labs.grade.intake.platforms.download_format import DownloadFormat, Download
 from labs.grade.intake.platforms.list_format import Headings, ListReader, ListWriter, maximum_in_heading, select_columns
 from labs.grade.intake.platforms.matcher import Matcher
 from labs.grade.intake.platforms.record import Platform
-from labs.grade.intake.spreadsheet import as_csv
+from labs.grade.intake.spreadsheet import Row, as_csv
 from labs.grade.intake.student_entry import StudentEntry
 
 _NAME: Final = re.compile(r"(?P<id>\d+-\d+) - (?P<name>.+?) ?- (?P<time>((?!- ).)*\d{4}\S* \d.*?)( - .*)?")
@@ -94,10 +94,7 @@ class _BrightspaceWriter(ListWriter):
     def new_heading(self, lab: str) -> str:
         return f"{lab} Points Grade"
 
-    def without_grade(self, cells: list[str], position: int) -> None:
-        return None
-
-    def write(self, rows: list[list[str]], position: int) -> bytes:
+    def write(self, rows: list[Row], position: int) -> bytes:
         table = self.table
         positions = [table.column("org defined id"), table.column("username"), position, table.column(_END_OF_LINE)]
         return as_csv(select_columns(rows, positions), table.sheet.separator, table.sheet.encoding)

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from functools import cached_property
 from typing import Final
 
-from labs.grade.intake.name_comparison import has_name_of, is_name_of
+from labs.grade.intake.name_comparison import is_name_of
 from labs.grade.intake.platforms import canvas_feedback
 from labs.grade.intake.platforms.canvas_names import FILE_NAME
 from labs.grade.intake.platforms.download_format import (
@@ -29,10 +29,8 @@ from labs.grade.intake.platforms.list_format import (
     Placeholders,
     select_columns,
 )
-from labs.grade.intake.platforms.matcher import Matcher
 from labs.grade.intake.platforms.record import Platform
 from labs.grade.intake.spreadsheet import Row, as_csv, parse_number
-from labs.grade.intake.student_entry import StudentEntry
 from labs.grade.ledger.facts import by_team
 
 _USER_ID: Final = re.compile(r"_\d+(?=_(?:\d{5,}_|text\.html|link\.html))", re.ASCII)
@@ -63,12 +61,6 @@ def read(names: Sequence[str], _content: FileReader) -> Iterator[DownloadPart]:
             series=_REUPLOAD_SUFFIX.sub("", match["file"] or ""),
             unclear=unclear,
         )
-
-
-class _CanvasMatcher(Matcher):
-    def seems_from_groups(self, matches: list[tuple[StudentEntry, str]]) -> bool:
-        """Whether most files lack the name of the student whose id they have."""
-        return sum(has_name_of(work, name) for work, name in matches) < len(matches) / 2
 
 
 def _points_possible(table: ClassList) -> Row | None:
@@ -117,17 +109,15 @@ class _CanvasWriter(ListWriter):
         if any(each.grade.penalty for each in rows):
             yield "The points include the late penalty. If Canvas has a late policy, too, it deducts again."
 
-    def without_grade(self, cells: list[str], position: int) -> None:
-        return None
-
-    def write(self, rows: list[list[str]], position: int) -> bytes:
+    def write(self, rows: list[Row], position: int) -> bytes:
         table = self.table
-        if None not in (table.column("id"), table.column("section")):
-            rows = select_columns(rows, [*map(table.column, _STUDENT_COLUMNS), position])
+        if table.column("id") is None:  # it is not Canvas's own export
+            return super().write(rows, position)
+        cells = select_columns(rows, [*map(table.column, _STUDENT_COLUMNS), position])
         # Canvas can read neither tabs nor UTF-16, nor a byte order mark before "LastName".
         separator = table.sheet.separator.replace("\t", ",")
         encoding = "utf-8" if table.column("student") is None else "utf-8-sig"
-        return as_csv(rows, separator, encoding)
+        return as_csv(cells, separator, encoding)
 
 
 def _is_of_member(members: list[GradedRow]) -> bool:
@@ -140,7 +130,6 @@ PLATFORM: Final = Platform(
     name="Canvas",
     download=DownloadFormat(read, LatenessSource.MARK_IN_DOWNLOAD, has_only_files=True),
     feedback=canvas_feedback.FORMAT,
-    matcher=_CanvasMatcher,
     headings=Headings(ids=("sis login id", "sis user id"), decoration=r" \(\d+\)$"),
     # Canvas adds the test student if staff have used the student view.
     placeholders=Placeholders(test_students=("Student, Test", "Test Student"), summary_rows=(_POINTS_POSSIBLE,)),

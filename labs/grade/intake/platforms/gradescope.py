@@ -127,10 +127,6 @@ class _GradescopeReader(ListReader):
     def time_column(self, assignment: str) -> int | None:
         return self.table.column(f"{assignment} - submission time")
 
-    def may_have_work(self, row: Row, assignment: str) -> bool:
-        names = [assignment] if assignment in self._assignments else self._assignments
-        return any(self.table.cell(row, f"{name} - submission time") for name in names)
-
 
 PLATFORM: Final = Platform(
     name="Gradescope",

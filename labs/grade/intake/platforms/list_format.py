@@ -58,6 +58,10 @@ class ClassList(Protocol):
     def student_rows(self) -> list[Row]:
         """The rows about students."""
 
+    @property
+    def rows_by_line(self) -> dict[int, Row]:
+        """All rows below the headings."""
+
     def column(self, *names: str) -> int | None:
         """Return the position of the first column with one of these names (in any spelling), or None."""
 
@@ -147,22 +151,18 @@ class ListReader:
         """Return the student's extension as it is written, if it is in no column such as `extension`."""
         return ""
 
-    def may_have_work(self, row: Row, assignment: str) -> bool:
-        """Whether the row suggests that work has come or may still come. If so, missing work is not exported as 0."""
-        return False
-
 
 class GradedRow(NamedTuple):
     """A student's row in the roster, with the grade."""
 
     row: Row
     grade: Grade
-    number: float
-    """The points, scaled to the maximum of the column."""
+    number: float | None
+    """The number for the cell: the points, scaled to the maximum of the column. None if the cell gets no number."""
 
 
 class ListWriter:
-    """Writes `import.csv`. If no platform recognises the roster, this class keeps its columns and its format.
+    """Writes `import.csv`. If no platform recognises the roster, this class keeps its format.
 
     Invariant: importing the file sets the grades that the export has announced, and changes nothing else.
     """
@@ -192,7 +192,8 @@ class ListWriter:
     def objections(self, rows: list[GradedRow], position: int | None) -> Iterator[tuple[GradedRow, str]]:
         """Yield the rows whose number the platform would not take as it is, each with the reason and the remedy.
 
-        `position` is the column of the points, or None for a new one.
+        Each row has the number that it should have after the import, also if its cell is to stay as it is. `position`
+        is the column of the points, or None for a new one.
         """
         return iter(())
 
@@ -200,34 +201,22 @@ class ListWriter:
         """Yield what staff should know before they import the grades of these rows."""
         return iter(())
 
-    def old_list_advice(self, regraded: str) -> str:
-        """Return what can go wrong if the gradebook has changed since the list was exported, or "".
-
-        `regraded` names the students who may have another number from an import since then. If there are none, this is
-        only asked about the list of an earlier command.
-        """
-        return ""
-
-    def without_grade(self, cells: list[str], position: int) -> list[str] | None:
-        """Return the row that leaves the grade of a student alone, or None if that takes leaving the row out.
-
-        Do not send the old cell back to a platform. It may be outdated or rounded, and an empty one may erase a grade.
-        """
-        return cells
-
-    def write(self, rows: list[list[str]], position: int) -> bytes:
-        """Return the file. `rows` are the headings and the rows of the list, with the points in column `position`.
+    def write(self, rows: list[Row], position: int) -> bytes:
+        """Return the file. `rows` are the headings and the rows with a new grade, which is in column `position`.
 
         In a list with semicolons, points may have a decimal comma. Leave out all that the platform would import besides
         the points, such as comments and the grades of other assignments.
         """
-        return spreadsheet.as_csv(rows, self.table.sheet.separator, self.table.sheet.encoding)
+        table = self.table
+        columns = {*table.student_columns, position, table.column("maximum grade")} - {None}
+        cells = select_columns(rows, (each for each in range(len(rows[0].cells)) if each in columns))
+        return spreadsheet.as_csv(cells, table.sheet.separator, table.sheet.encoding)
 
 
-def select_columns(rows: list[list[str]], positions: Iterable[int | None]) -> list[list[str]]:
+def select_columns(rows: list[Row], positions: Iterable[int | None]) -> list[list[str]]:
     """Return the rows with only these columns, in this order. None stands for a column that the list lacks."""
     present = [position for position in positions if position is not None]
-    return [[row[position] for position in present] for row in rows]
+    return [[row.cells[position] for position in present] for row in rows]
 
 
 def maximum_in_heading(heading: str, prefix: str) -> float | None:

@@ -33,6 +33,9 @@ class StudentLookup(Protocol):
     def with_repository(self, name: str) -> list[int]:
         """Search for the login at the end of a repository's name, such as lab-1-alee."""
 
+    def with_id_inside(self, name: str) -> list[int]:
+        """Search a name such as "Lee, Ann(alee)" for ids that are whole words of it. Only one student may fit."""
+
     def with_name(self, name: str) -> list[int]:
         """Search the students' names. The order of the words does not matter."""
 
@@ -61,7 +64,8 @@ class Matcher:
         students = self.students
         if not work.aliases:
             lines = students.with_id(work.id) or students.with_id(work.name) or students.with_team(work.name)
-            return lines or students.with_repository(work.id)
+            lines = lines or students.with_repository(work.id)
+            return lines if lines or work.platform else students.with_id_inside(work.id)
         for alias in work.aliases:
             if lines := students.with_login(alias):
                 return lines
@@ -80,8 +84,4 @@ class Matcher:
 
     def is_copy_for_member(self, work: StudentEntry, team: str) -> bool:
         """Whether this is one of the copies of a team's work that the platform makes for each member."""
-        return False
-
-    def seems_from_groups(self, matches: list[tuple[StudentEntry, str]]) -> bool:
-        """Whether the download seems to be from groups. `matches` has each submission, and the name in its row."""
         return False

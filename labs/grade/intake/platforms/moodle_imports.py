@@ -63,33 +63,20 @@ class _WorksheetWriter(ListWriter):
         if any(table.cell(each.row, "marking workflow state") not in ("", "Released") for each in rows):
             yield "Moodle shows a student's grade and feedback only when you set the marking state to Released."
 
-    def old_list_advice(self, regraded: str) -> str:
-        skipped = f"the new grade of {regraded}" if regraded else "the students who got a grade or feedback"
-        return (
-            f"If you have uploaded anything since you downloaded this worksheet, Moodle skips {skipped}. "
-            "Then repeat your lab grade with a fresh worksheet as --roster."
-        )
-
-    def without_grade(self, cells: list[str], position: int) -> list[str]:
-        return [*cells[:position], "", *cells[position + 1 :]]
-
-    def write(self, rows: list[list[str]], position: int) -> bytes:
+    def write(self, rows: list[Row], position: int) -> bytes:
         """The comments follow the time of the grade. They have lost their format, and would replace the real ones."""
         graded_at = self.table.column(GRADED_AT)
         assert graded_at is not None
-        for cells, row in zip(rows[1:], self.table.rows, strict=True):
+        for line, cells in rows[1:]:
             cells[graded_at] = self._readable_time(cells[graded_at]) or cells[graded_at]
-            cells[position] = self._number(cells[position], row)
+            cells[position] = self._number(cells[position], self.table.rows_by_line[line])
         columns = {*range(graded_at + 1), position, *self.table.id_columns()} - {self.table.column("feedback comments")}
         return as_csv(select_columns(rows, sorted(columns)), ",", "utf-8-sig")
 
     def _number(self, cell: str, row: Row) -> str:
-        """Return a grade in a form that Moodle takes. In English, it would read 85,5 as 85, and any text as 0."""
-        number = parse_number(cell)
-        if number is None:
-            return ""
+        """Return a grade in a form that Moodle takes. In English, it would read 85,5 as 85."""
         may_have_comment = self.table.cell(row, GRADED_AT) != "-" and not self.table.cell(row, "grade")
-        return _NEW_ZERO if may_have_comment and not number else cell.replace(",", ".")
+        return _NEW_ZERO if may_have_comment and not parse_number(cell) else cell.replace(",", ".")
 
 
 class _GradebookWriter(ListWriter):
@@ -102,10 +89,7 @@ class _GradebookWriter(ListWriter):
             "Prefer the assignment's grading worksheet as --roster."
         )
 
-    def without_grade(self, cells: list[str], position: int) -> None:
-        return None
-
-    def write(self, rows: list[list[str]], position: int) -> bytes:
+    def write(self, rows: list[Row], position: int) -> bytes:
         table = self.table
         columns = [*sorted({*table.student_columns, position}), table.column(_EXPORTED_AT)]
         return as_csv(select_columns(rows, columns), ",", "utf-8-sig")

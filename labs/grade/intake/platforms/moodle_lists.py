@@ -59,7 +59,6 @@ class MoodleReader(ListReader):
     """
 
     _is_worksheet = False
-    _has_unknown_status = False
 
     @staticmethod
     def recognises_rows(rows: list[Row]) -> bool:
@@ -72,7 +71,6 @@ class MoodleReader(ListReader):
         has_maximum = table.column("maximum grade") is not None
         if (has_maximum or not is_english) and (guessed_maximum := _worksheet_maximum(table.rows)):
             self._add_worksheet_columns(guessed_maximum)
-            self._has_unknown_status = not is_english and table.column("status") is None
         # In a German worksheet, the identifier is called "ID".
         is_german = has_maximum and any(heading.lower() == "bewertung" for heading in table.head)
         self._is_worksheet = is_german or None not in (table.column("identifier"), table.column("grade"))
@@ -157,10 +155,6 @@ class MoodleReader(ListReader):
             with suppress(dates.TimeParseError):
                 times[due] = dates.parse_time(due).clock
         return min(times, key=times.__getitem__, default="")
-
-    def may_have_work(self, row: Row, assignment: str) -> bool:
-        _, _, remarks = self.table.cell(row, "status").partition(" -")
-        return self._has_unknown_status or _has_year(remarks)
 
 
 def is_draft(table: ClassList, row: Row) -> bool:
