@@ -7,6 +7,7 @@
   corrections, `deadline_options` its times, and `choose_hand_in` lists hand-ins and lets another one count.
 * `compare_choices`, `missing_labs`: For both commands, find the work that was written for other settings, or that needs
   `--reference`.
+* `upgrade`, `folder_access`: For both commands, open the folder of an earlier release, and keep other users out.
 
 Each folder imports only those above it in this list:
 
@@ -21,8 +22,9 @@ How it works, and why:
   submission runs out of time, the finished tests still count.
 * The journal has facts, and no grades. Each command adds facts, and computes all files from them. A grader that was
   killed continues where the journal ends.
-* Three laws hold for both commands. A command lists each earlier grade that it has changed. The same command again
-  changes nothing. Each command that it prints works as typed, and an undo restores exactly the earlier grades.
+* Four laws hold for both commands. A command lists each earlier grade that it has changed. The same command again
+  changes nothing. Each command that it prints works as typed, and an undo restores exactly the earlier grades. No
+  output gives points for a pending grade, and an import changes only the cells that were announced.
 * A hand-in is identified by the hash of its files and by what the platform says of it. All hand-ins are kept.
 * Archives are not trusted: only plain files and folders are written, within limits, and links are left out.
 * Tests mostly wait, so many submissions are graded at the same time. Starting several test processes for a submission

@@ -169,6 +169,15 @@ def test_what_the_machine_lacks_is_no_verdict(script, files):
         build_submission(submission(script, files))
 
 
+@pytest.mark.parametrize("place", ["GOROOT", "std"])
+@pytest.mark.parametrize(
+    ("package", "error"), [("mtah/rand", BuildFailed), ("slice", BuildFailed), ("slices", NotBuilt)]
+)
+def test_an_unknown_import_of_go_is_the_machines_fault_only_if_a_newer_go_has_it(place, package, error):
+    with pytest.raises(error, match=package):
+        build_submission(submission(f"echo 'a.go:3:8: package {package} is not in {place} (/go)'; false", {}))
+
+
 @pytest.mark.parametrize("script", ["cd out", "mkdir out && cd out"])
 def test_an_output_folder_is_empty_when_the_build_enters_it(script):
     code = build_submission(submission(f"{MAKES} && {script}", {"out/CMakeCache.txt": ""})).folder

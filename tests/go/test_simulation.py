@@ -345,7 +345,7 @@ def test_a_compiler_error_keeps_its_line_and_column(build):
 
 @pytest.mark.parametrize("imports", ['import "os"', 'import "os" 1', 'import "missing/one"'])
 def test_an_error_among_the_imports_names_the_students_file(build, imports):
-    with pytest.raises((BuildFailed, NotBuilt), match=r"/mine/src/viewservice/more.go:3:") as failed:
+    with pytest.raises(BuildFailed, match=r"/mine/src/viewservice/more.go:3:") as failed:
         build(lambda folder: (folder / "src/viewservice/more.go").write_text(f"package viewservice\n\n{imports}\n"))
     assert "_changed" not in str(failed.value)
 

@@ -127,15 +127,32 @@ class Office:
         """The numbers of the tests that fail every submission."""
         self.unclear_tests = []
         """The numbers of the tests that are inconclusive."""
+        self.hidden_file = None
+        """The file of the last test, if that test is hidden."""
+        self.is_lenient = False
+        """Whether the last test passes every submission."""
         self.jobs_until_interrupt = None
 
     def teardown(self):
         self.stack.close()
 
+    def hide_last_test(self):
+        """Return the option for the hidden test."""
+        Path("hidden").mkdir()
+        self.hidden_file = Path("hidden/test_more.py").resolve()
+        self.hidden_file.write_text(f"async def {NAMES[3]}():\n    pass\n")
+        return "--tests hidden"
+
+    def correct_hidden_test(self):
+        """Make it lenient, or strict again."""
+        self.is_lenient = not self.is_lenient
+        self.hidden_file.write_text(f"{self.hidden_file.read_text()}    assert True\n")
+
     def catalogue(self):
+        files = [FILE, FILE, FILE, self.hidden_file or FILE]
         return [
-            Attempt(f"{FILE}::{name}", name, "A", "viewservice", "lab1", "process", points, essential=name == NAMES[3])
-            for name, points in zip(NAMES, self.points_today, strict=True)
+            Attempt(f"{file}::{name}", name, "A", "viewservice", "lab1", "process", points, essential=name == NAMES[3])
+            for file, name, points in zip(files, NAMES, self.points_today, strict=True)
         ]
 
     def run_job(self, _course, job, files, folder, _earlier):
@@ -147,8 +164,9 @@ class Office:
         assert job.patience == 2.0, "only the first call names this option"
         code = read(files)
         finishes = 0 if code.is_slow and job.seconds < LONG else code.finishes
+        fails = [number for number in code.fails if number != 3 or not self.is_lenient] + self.wrong_tests
         attempts = [
-            replace(test, status="failed" if number in [*code.fails, *self.wrong_tests] else "passed", runs=1)
+            replace(test, status="failed" if number in fails else "passed", runs=1)
             for number, test in enumerate(self.catalogue()[:finishes])
         ]
         for number in self.unclear_tests:
@@ -162,6 +180,7 @@ class Office:
         words = shlex.split(line)
         with redirect_stdout(io.StringIO()) as said, patch.dict(os.environ), patch("sys.argv", ["lab", *words]):
             status = cli.lab.main([*words, "--no-sandbox"], standalone_mode=False)
+        self.jobs_until_interrupt = None
         return status, said.getvalue()
 
     def lab(self, line, status=0):

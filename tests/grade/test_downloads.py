@@ -235,8 +235,8 @@ Lab,cyf,c@x,lab-first-name,0,Red,Cy
 
 
 @pytest.mark.parametrize(
-    "error", ["#N/A", "#REF!", "#NAME?", "#DIV/0!", "#NV", "#BEZUG!", "#¿NOMBRE?", "#Н/Д", "Err:502"]
-)  # noqa: RUF001
+    "error", ["#N/A", "#REF!", "#NAME?", "#DIV/0!", "#NV", "#BEZUG!", "#¿NOMBRE?", "#\u041d/\u0414", "Err:502"]
+)
 def test_the_error_value_of_a_formula_is_neither_a_team_nor_an_id(folder, error):
     class_list = f"id,login,name,team\n1,annl,Ann,{error}\n{error},bor,Bo,{error}\n"
     assert folder.graded({"1.zip": lab("ann")}, class_list) == {"Ann": "ann", "Bo": None}

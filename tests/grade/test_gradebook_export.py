@@ -208,7 +208,7 @@ PLATFORMS = {
         "Username,lab1 Points Grade,End-of-Line Indicator\n#11,5,#",
     ),
     "gradescope": ("SID,Total Score,Max Points\n11,,20.0\n", "SID,Total Score,Max Points\n11,12.5,20.0"),
-    "gradescope course": ("SID,Lab 1,Lab 1 - Max Points\n11,,20\n", "SID,Lab 1,Lab 1 - Max Points\n11,12.5,20"),
+    "gradescope course": ("SID,Lab 1,Lab 1 - Max Points\n11,,20\n", "SID,Lab 1\n11,12.5"),
     "exponent": ("id,Grade,Max Points\n11,,2.0E+01\n", "id,Grade,Max Points\n11,12.5,2.0E+01"),
     "formula": ("id,name\n11,=2*3\n", "id,name,lab1\n11,'=2*3,5"),
 }
@@ -315,7 +315,8 @@ def test_an_export_changes_only_the_grades_that_it_announces(read, seed):
         if given and given.outcome == "graded" and old[lab] in ("", "-", "3.50", "0", "007"):
             assert float(new[lab].replace(",", ".")) == given.points * maximum / 8
         elif change:
-            assert (given.outcome in ("missing", "refused"), old[lab].strip("-"), new[lab]) == (True, "", "0")
+            assert (given.outcome in ("missing", "refused"), new[lab]) == (True, "0")
+            assert old[lab] in ("", "-", "3.50", "007"), "a final 0 replaces only a number that we have exported"
         if change and old[lab].strip("-"):
             assert f"Replaced for {old[key]}: {old[lab]} -> {new[lab]}" in plan.lines
     assert not changes

@@ -74,6 +74,12 @@ def test_staff_see_why_it_failed_and_students_only_the_title(graded: Path) -> No
         assert "test_hidden" not in text
 
 
+def test_gradescope_shows_a_hidden_test_only_after_publication(graded: Path) -> None:
+    found = json.loads((graded / "gradescope" / "alice.json").read_text())
+    assert [test["visibility"] for test in found["tests"]] == ["visible", "after_published"]
+    assert "of 7" not in found["output"], "the total shows what the hidden test gave"
+
+
 def test_students_do_not_see_how_long_the_hidden_tests_took(graded: Path) -> None:
     """The servers of a hidden test could wait for as many seconds as they have received of something secret."""
     assert results(graded)["alice"]["seconds"] > 1

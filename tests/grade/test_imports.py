@@ -239,7 +239,7 @@ def test_a_fresh_worksheet_shows_that_the_download_is_old(office, monkeypatch, d
 def test_namesakes_are_told_apart_by_their_addresses(office):
     write(Path("class/11"), GOOD)
     Path("list.csv").write_text("id,name,email\n11,Sam Kim,sk1@example.edu\n12,Sam Kim,sk2@example.edu\n")
-    office.lab(GRADE)
+    office.lab(GRADE, 3)
     with pytest.raises(BadUsage, match=r"11 \(Sam Kim\) sk1@example.edu, 12 \(Sam Kim\) sk2@example.edu"):
         office.lab("regrade out --student 'Sam Kim' --add 1 --reason bonus")
 
@@ -302,7 +302,7 @@ def test_an_override_for_another_student_hides_no_wrong_zone(office, hours_ahead
     lines = Path("list.csv").read_text().splitlines()
     Path("list.csv").write_text("\n".join(map(",".join, zip(lines, cells, strict=True))))
     said = office.lab(f"{GRADE} {DUE}", 3)
-    assert ("Please decide: 11: the attempt" in said, "extension" in said) == (True, False)
+    assert ("Please decide: 11: the attempt" in said, "extension" in said.replace("--extensions", "")) == (True, False)
 
 
 def test_the_mark_of_a_student_with_an_extension_counts_from_its_end(office):

@@ -51,7 +51,7 @@ def test_a_new_student_does_not_get_the_team_of_a_namesake_who_has_left(office):
     class_list("id,name,team", "1,Ann,red", "2,Bo,red")
     office.lab(GRADE)
     class_list("id,name", "1,Ann", "3,Bo")
-    office.confirmed(GRADE)
+    office.confirmed(GRADE, 3)
     assert points()["3"] == "0"
 
 

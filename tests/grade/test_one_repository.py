@@ -206,7 +206,7 @@ def test_a_copy_of_the_given_solution_is_not_taken_for_work(office):
     assert (before, totals()) == (["6", ""], ["6", "10"])
     office.lab("regrade out --accept zero", 3)
     office.lab(re.search("take these points away: lab (.*)", office.lab("grade --out out", 3))[1], 3)
-    assert column() == [before[0], "0"]
+    assert (column(), totals()) == (["", "0"], ["6", "0"]), "ann now has two labs to choose from"
 
 
 def test_an_edit_of_a_given_solution_is_named(office):

@@ -10,7 +10,7 @@ from labs.course import read_course
 from labs.course.version_hash import suite_version, version
 from tests.grade.office import DUE, GOOD, OUT, WEAK, write
 
-OLD_NEWS = ("median", "Due ", "have no time", "Left unchanged", "Replaced for bob", "Please decide", "index.html")
+OLD_NEWS = ("median", "Due ", "have no time", "Left unchanged", "Please decide", "index.html")
 
 
 @pytest.fixture
@@ -24,7 +24,7 @@ def graded(office):
     Path("class.csv").write_text("id,viewservice\nann,10\nbob,10\ncy,EX\ndee,\n")
     office.lab("regrade out --student bob --add -1 --reason style", 3)
     said = office.lab("grade in --out out --roster class.csv", 3)
-    assert all(text in said for text in OLD_NEWS), said
+    assert all(text in said for text in (*OLD_NEWS, "Replaced for bob")), said
     return office
 
 

@@ -27,7 +27,7 @@ from labs.story.lines import Line
 from labs.support import jsonlines
 from tests.commands import lab
 from tests.grade.classes import right
-from tests.grade.office import GOOD, OUT, write
+from tests.grade.office import DUE, GOOD, OUT, WEAK, write
 from tests.grade.test_gradebook_export import grade, ran
 from tests.grade.test_job import FIRST, attempt, job
 
@@ -175,3 +175,22 @@ def test_each_way_of_handing_in_shows_the_same_digest(office, place):
     office.lab(f"grade {source} {OUT}")
     (page,) = Path("out/students").iterdir()
     assert f"files {unpacking.fingerprint(Path('mine'))}" in page.read_text()
+
+
+@pytest.mark.parametrize(("day", "is_capped"), [(4, False), (9, True)])
+def test_a_late_penalty_comes_with_its_rule(office, day, is_capped):
+    write(Path("class/ann"), WEAK)
+    office.lab(f"grade class {OUT} {DUE} --handed-in '2026-03-0{day} 12:00'")
+    page = Path("out/students/ann.html").read_text()
+    assert "Each day late costs 10%" in page
+    assert ("capped at the points earned" in page) == is_capped
+
+
+def test_the_page_of_a_pending_grade_names_no_other_student(office):
+    write(Path("class/ann"), GOOD)
+    write(Path("class/bo"), WEAK)
+    Path("list.csv").write_text("id,name,team\nann,Ann,blue\nbo,Bo Roy,blue\n")
+    assert "class/bo" in office.lab(f"grade class {OUT} --roster list.csv", 3)
+    page = Path("out/students/ann.html").read_text()
+    assert "no grade yet" in page.lower()
+    assert not re.search("class/bo|Bo Roy", page)

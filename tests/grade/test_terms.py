@@ -4,15 +4,16 @@ The model knows only the facts: each student's newest work and its day, the corr
 know the commands. So the same facts give the same grades however they were split over commands, one student's work
 changes no grade outside the team, a timeout adds no points, and nobody gets 0 for another reason than their work.
 
-The commands are typed, and each must keep the three `laws`. Staff also make slips, and take them back as they are told.
+The commands are typed, and each must keep the four `laws`. Staff also make slips, and take them back as they are told.
+They forget the teams, leave questions open, type grades into the gradebook, skip an import, give an old roster again,
+and correct a hidden test. At the end, each cell of the gradebook has the model's grade, or the one that they typed.
 A `TiredTerm` has no model, so anything can happen in it. Only the laws must hold.
 """
 
-import csv
-import io
 import json
 import re
 import shutil
+import sys
 import zipfile
 from contextlib import suppress
 from datetime import datetime, timedelta
@@ -35,13 +36,14 @@ GRADEBOOK = "Student,ID,Section,team,viewservice (1),Lab 1 (2)\nPoints Possible,
 codes = st.builds(Code, st.lists(st.integers(0, 3), max_size=2), st.sampled_from([4, 4, 3, 1]), st.booleans())
 quick_codes = st.builds(Code, st.lists(st.integers(0, 2), max_size=2), st.just(4), st.just(False))
 students = st.sampled_from(STUDENTS)
+rosters = st.sampled_from(["fresh", "fresh", "old", "none"])
 handouts = st.sampled_from([{}, {}, {"points": {"lab1": 50}}, {"edition": "mit2015"}])
 decisions = st.sampled_from(
     [
         *(f"--extension {each}" for each in ("0", "2", "2026-03-06", "2025-03-06", "2099-01-15")),
         *(f"--handed-in {each}" for each in ("2026-03-01", "2026-03-05", "none")),
         *(f"--add {each}" for each in ("-1 --reason late", "15% --reason report", "0 --reason Report")),
-        *("--choose 1", "--choose 2", "--hand-ins", "--accept choices", "--accept zero", ""),
+        *("--choose 1", "--choose 2", "--hand-ins", "--accept choices", "--accept zero", "--accept grade", ""),
     ]
 )
 leftovers = st.sampled_from(
@@ -71,6 +73,18 @@ class Term(Office, RuleBasedStateMachine):
         self.dropped = set()
         self.gradebook, self.typed = {}, {}
         """The cells that staff have imported into the gradebook, and the numbers that they have typed over them."""
+        self.keeps, self.skips_import, self.answers_at_once = True, False, True
+        """Whether staff stand by a typed number, leave out the next import, and confirm a 0 or a timeout at once."""
+        self.confirmed = set()
+        """The students whose missing or unfinished work staff have accepted, each with that work."""
+        self.class_is_lenient = False
+        self.outliers = []
+        """The students who had another version of the hidden test than the rest of the class."""
+
+    def teardown(self):
+        with self.stack:
+            if self.work and not sys.exception():
+                self.end_of_term()
 
     # --- the model
 
@@ -82,67 +96,122 @@ class Term(Office, RuleBasedStateMachine):
 
     def expected(self, student):
         code, maximum = self.work.get(self.owner(student), Code([], 0, is_slow=False)), sum(self.points)
-        passed = set(range(code.finishes)) - set(code.fails)
+        passed = set(range(code.finishes)) - (set(code.fails) - {3} if self.class_is_lenient else set(code.fails))
         earned = sum(self.points[number] for number in passed)
         earned = earned if 3 in passed else min(earned, maximum / 2)
         late = max(0, self.days.get(self.owner(student), 0) - self.extensions.get(student, 0))
         earned = max(0, earned - late * self.penalty * (earned if self.base else maximum))
         return max(0, earned + maximum * sum(share for (name, _), share in self.shares.items() if name == student))
 
+    def with_work(self, student):
+        return student, str(self.work.get(self.owner(student)))
+
+    def must_be_pending(self, student):
+        code = self.work.get(self.owner(student))
+        is_unfinished = code is None or code.finishes < len(NAMES)
+        return student in self.outliers or (is_unfinished and self.with_work(student) not in self.confirmed)
+
     def check(self, said):
-        """Compare the terminal and all files with the model."""
+        """Compare the terminal and all files with the model. The laws check that a pending grade is in none."""
         maximum, out = sum(self.points), Path("out")
-        found = {each["id"]: each["points"] for each in json.loads((out / "results.json").read_text())["submissions"]}
-        assert found == pytest.approx({student: self.expected(student) for student in STUDENTS}, abs=0.02)
-        table = {
-            row["id"]: float(row["points"]) for row in csv.DictReader(io.StringIO((out / "grades.csv").read_text()))
-        }
-        exported = {row["ID"]: row for row in csv.DictReader(io.StringIO((out / "import.csv").read_text()))}
+        found = {name: grade.points for name, grade in laws.seen().items() if grade.points is not None}
+        assert found == pytest.approx({student: self.expected(student) for student in found}, abs=0.02)
+        assert not any(map(self.must_be_pending, found))
+        table = {row["id"]: row["points"] for row in laws.table("grades.csv")}
         for student, points in found.items():
-            assert table[student] == json.loads((out / f"gradescope/{student}.json").read_text())["score"] == points
+            score = json.loads((out / f"gradescope/{student}.json").read_text())["score"]
+            assert float(table[student]) == score == points
             assert f"<b>{points:g}</b><span>of {maximum} points" in (out / f"students/{student}.html").read_text()
             assert re.search(rf"{student}\.html.*?<b>{points:g}</b>", (out / "index.html").read_text(), re.DOTALL)
-            if student in self.dropped:
-                continue
-            cell = self.typed.get(student, 20 * points / maximum)
-            assert float(exported[student]["viewservice (1)"]) == pytest.approx(cell, abs=0.01)
-            assert "Lab 1 (2)" not in exported[student], "a part of a lab must not overwrite the lab's column"
-            if code := self.work.get(self.owner(student)):  # a later regrade would use these files
-                assert read(out / "submissions" / student) == code
-        handed_in = [
-            points for student, points in found.items() if self.owner(student) in self.work.keys() - self.dropped
-        ]
-        span = f"{min(handed_in):g} to {max(handed_in):g}"
-        assert f"<b>{span}</b>" in (out / "index.html").read_text()
-        assert "median" not in said or f"{span} of {maximum} points" in said
+        with_work = [name for name in STUDENTS if self.owner(name) in self.work and name not in self.dropped]
+        for student in with_work:  # a later regrade would use these files
+            assert read(out / "submissions" / student) == self.work[self.owner(student)]
+        if handed_in := [found[student] for student in with_work if student in found]:
+            span = f"{min(handed_in):g} to {max(handed_in):g}"
+            assert f"<b>{span}</b>" in (out / "index.html").read_text()
+            assert "median" not in said or f"{span} of {maximum} points" in said
+
+    def import_grades(self, said):
+        """Import the file, if there is one. Each cell that changes must have been announced."""
+        rows = [row for row in laws.table("import.csv") if row["ID"]]
+        assert not rows or re.search(rf"(?m)^{len(rows)} grades? go", said)
+        for row in rows:
+            student, old, new = row["ID"], self.gradebook.get(row["ID"]), row["viewservice (1)"]
+            assert "Lab 1 (2)" not in row, "a part of a lab must not overwrite the lab's column"
+            assert student not in self.typed
+            assert laws.seen()[student].points is not None
+            assert old is None or f"Replaced for {student}: {old} -> {new}" in said
+            if not self.skips_import:
+                self.gradebook[student] = f"{float(new):.5f}"
+        self.skips_import = self.skips_import and not rows
 
     # --- commands
 
     def command(self, line, interrupt=None):
-        """Type a command. Give each correction of team red to today's members, and keep all numbers of staff."""
+        """Type a command, and import its file. Give each correction of team red to today's members."""
         self.jobs_until_interrupt = interrupt
         said = self.lab(line, None)
-        self.jobs_until_interrupt = None
-        assert set(re.findall(r"(\w+): the gradebook has", said)) <= self.typed.keys(), "a false alarm"
+        if "--dry-run" in line:
+            return
+        self.import_grades(said)
         while answer := re.search(r"if exactly today's members have it: .*", said):
             said = self.follow(answer[0], None)
-        while answers := re.findall(r"(?:if it is for something else|to keep [\d.]+): lab (.*)", said):
+        while answers := re.findall(r"if it is for something else: lab (.*)", said):
             # The laws have just been checked for each answer. An answer does not print the other questions again.
             said = "".join(self.run(answer)[1] for answer in answers)
-        assert "Please" not in said or "--dry-run" in line  # a dry run prints no answers
-        if "median" in said:
-            self.check(said)
+        self.check(said)
+        if answers := [*self.answers()]:
+            self.check("".join(self.run(f"regrade out {answer}")[1] for answer in answers))
 
-    def write_list(self):
+    def answers(self):
+        """Yield the options that answer the open questions. Any other question is a false alarm."""
+        if self.outliers:
+            self.outliers, self.class_is_lenient = [], self.is_lenient
+            yield "--only outdated"
+        for student, grade in laws.seen().items():
+            for question in grade.questions:
+                if "the gradebook has" in question:
+                    assert student in self.typed
+                    yield f"--student {student} --gradebook {'keep' if self.keeps else 'replace'}"
+                    if not self.keeps:
+                        self.gradebook[student] = self.typed.pop(student)
+                elif "another version" not in question:
+                    assert re.match(r"no work was found|\d of 4 tests did not run", question)
+                    assert self.work.get(self.owner(student), Code([], 0, False)).finishes < len(NAMES)
+                    if self.answers_at_once:
+                        self.confirmed.add(self.with_work(student))
+                        yield f"--student {student} --accept {'zero' if 'no work' in question else 'grade'}"
+
+    def end_of_term(self):
+        """Staff do what they are told until the gradebook has everything."""
+        self.answers_at_once, self.skips_import = True, False
+        for _ in range(3):  # for the open questions, for those about typed numbers, and for the import
+            self.write_list()
+            status, said = self.run("grade --out out --roster list.csv")
+            self.import_grades(said)
+            if status == 0:
+                break
+            for answer in [*self.answers()]:
+                self.run(f"regrade out {answer}")
+        assert status == 0, said
+        cells = self.gradebook | self.typed
+        for student in set(STUDENTS) - self.dropped:
+            right = self.typed.get(student, 20 * self.expected(student) / sum(self.points))
+            assert float(cells[student]) == pytest.approx(float(right), abs=0.05)
+
+    def write_list(self, file="list.csv", has_teams=True):
+        """Export the gradebook. Staff add the column of the teams."""
         cells = self.gradebook | self.typed
         present = [name for name in STUDENTS if name not in self.dropped]
-        rows = [f"{name},{name},1,{self.teams[name]},{cells.get(name, '')},95\n" for name in present]
-        Path("list.csv").write_text(GRADEBOOK + "".join(rows))
+        lines = [*GRADEBOOK.splitlines(), *(f"{n},{n},1,{self.teams[n]},{cells.get(n, '')},95" for n in present)]
+        rows = [line.split(",") for line in lines]
+        Path(file).write_text("".join(",".join(row if has_teams else row[:3] + row[4:]) + "\n" for row in rows))
 
-    def grade(self, source, options="", has_list=True, interrupt=None):
-        self.write_list()
-        roster = "--roster list.csv" if has_list else ""
-        self.command(f"grade '{source}' --out out -n 1 --workers 1 {roster} {options}", interrupt)
+    def grade(self, source, options="", roster="fresh", interrupt=None):
+        if roster == "fresh":
+            self.write_list()
+        option = "" if roster == "none" else "--roster list.csv"
+        self.command(f"grade '{source}' --out out -n 1 --workers 1 {option} {options}", interrupt)
 
     def regrade(self, options="", interrupt=None):
         self.command(f"regrade out -n 1 {options}", interrupt)
@@ -169,16 +238,27 @@ class Term(Office, RuleBasedStateMachine):
         first=codes,
         others=st.dictionaries(st.sampled_from(["cem", "dan"]), codes),
         interrupt=st.none() | st.integers(0, 2),
+        forgets_teams=st.booleans(),
+        answers_at_once=st.booleans(),
     )
-    def deadline(self, first, others, interrupt):
+    def deadline(self, first, others, interrupt, forgets_teams=False, answers_at_once=True):
+        self.answers_at_once = answers_at_once
         for student, code in {"ann": first, **others}.items():
             self.upload(student, code)
         options = f"--due '2026-03-01 Europe/Berlin' --seconds {LONG} --lab viewservice --patience 2"
+        options += f" {self.hide_last_test()}"
+        if forgets_teams:
+            self.write_list(has_teams=False)
+            self.import_grades(self.lab(f"grade class --out out --roster list.csv {options}", 3))
+            assert "bob" not in self.gradebook, "his partner has handed in the work"
+            self.write_list(has_teams=False)
+            Path("teams.csv").write_text("id,team\nann,red\nbob,red\n")
+            self.grade("class", "--roster teams.csv", "old")
         self.grade("class", options, interrupt=interrupt)
         self.correction("ann", -10, "team", "t")
 
-    @rule(student=students, code=codes, has_list=st.booleans(), interrupt=st.none() | st.just(0), reuses=st.booleans())
-    def late_work(self, student, code, has_list, interrupt, reuses):
+    @rule(student=students, code=codes, roster=rosters, interrupt=st.none() | st.just(0), reuses=st.booleans())
+    def late_work(self, student, code, roster, interrupt=None, reuses=False):
         if student in self.dropped:
             return
         self.late_folders += 1
@@ -188,13 +268,13 @@ class Term(Office, RuleBasedStateMachine):
         write(folder / student, code)
         (folder / student / "lab1_pbservice/attempt.py").write_text(str(self.late_folders))
         self.work[self.owner(student)] = code
-        self.grade(folder, f"--handed-in '2026-03-{1 + self.day:02} 12:00'", has_list, interrupt)
+        self.grade(folder, f"--handed-in '2026-03-{1 + self.day:02} 12:00'", roster, interrupt)
 
     @rule(code=st.none() | codes, mailed=st.none() | codes)
     def new_download(self, code, mailed):
         """It has another name, the old attempts, and perhaps a new one. Mailed work may have come before it."""
         if mailed:
-            self.late_work("bob", mailed, has_list=False, interrupt=None, reuses=False)
+            self.late_work("bob", mailed, "none")
         self.day += 1
         if code:
             self.upload("ann", code)
@@ -210,9 +290,7 @@ class Term(Office, RuleBasedStateMachine):
     @rule()
     def fresh_export(self):
         """It lacks the column that staff have added."""
-        self.write_list()
-        rows = [line.split(",") for line in Path("list.csv").read_text().splitlines()]
-        Path("fresh.csv").write_text("".join(",".join(row[:3] + row[4:]) + "\n" for row in rows))
+        self.write_list("fresh.csv", has_teams=False)
         self.command("grade class --out out --roster fresh.csv")
 
     @rule()
@@ -230,9 +308,19 @@ class Term(Office, RuleBasedStateMachine):
         self.penalty, self.base, self.extensions[student] = percent / 100, base, days
         self.regrade(f"--late-penalty {percent}%{base} --student {student} --extension {days}")
 
-    @rule(has_list=st.booleans())
-    def first_command_again(self, has_list):
-        self.grade("class", has_list=has_list)
+    @rule(roster=rosters)
+    def first_command_again(self, roster):
+        self.grade("class", roster=roster)
+
+    @precondition(lambda self: not self.dropped)
+    @rule(student=students, fails=st.sampled_from([[3], [3], []]), roster=rosters)
+    def late_work_after_a_corrected_hidden_test(self, student, fails, roster):
+        self.correct_hidden_test()
+        if any(code.finishes == len(NAMES) for owner, code in self.work.items() if owner != self.owner(student)):
+            self.outliers = self.members(student)
+        else:
+            self.class_is_lenient = self.is_lenient
+        self.late_work(student, Code(fails, len(NAMES), False), roster)
 
     @precondition(lambda self: "dan" not in self.work and not self.teams["dan"])
     @rule(code=st.none() | codes)
@@ -243,7 +331,7 @@ class Term(Office, RuleBasedStateMachine):
         if code is None or self.dropped:
             self.grade("class")
         else:
-            self.late_work("cem", code, has_list=True, interrupt=None, reuses=False)
+            self.late_work("cem", code, "fresh")
 
     def repeat_for_team(self, newcomer):
         """Staff follow the advice about each correction that the newcomer lacks."""
@@ -298,21 +386,18 @@ class Term(Office, RuleBasedStateMachine):
     def regrade_some_tests(self, keyword, only, best):
         self.regrade(f"-k {keyword} {only} {best}")
 
-    @rule(student=students, keeps=st.booleans())
-    def grade_typed_after_an_appeal(self, student, keeps):
-        """Staff import the grades, type over one of them, and grade with a fresh list."""
-        with_work = [name for name in STUDENTS if self.owner(name) in self.work and name not in self.dropped]
-        for row in csv.DictReader(Path("out/import.csv").read_text().splitlines()):
-            if row["ID"] in with_work:
-                self.gradebook[row["ID"]] = f"{float(row['viewservice (1)']):.5f}"
-        if student not in with_work:
-            return
-        self.day += 1
-        self.typed[student] = 50 + self.day  # a new number, which no grade can have
-        self.grade("class")
-        if not keeps:
-            self.gradebook[student] = self.typed.pop(student)
-            self.regrade(f"--student {student} --gradebook replace")
+    @rule(student=students, keeps=st.booleans(), roster=rosters)
+    def grade_typed_after_an_appeal(self, student, keeps, roster="fresh"):
+        """Staff type over an imported grade. Only a fresh roster shows that."""
+        if student in self.gradebook and self.owner(student) in self.work:
+            self.day += 1
+            self.typed[student], self.keeps = str(50 + self.day), keeps  # a new number, which no grade can have
+            self.grade("class", roster=roster)
+
+    @rule(student=students, code=codes)
+    def late_work_whose_import_is_skipped(self, student, code):
+        self.skips_import = True
+        self.late_work(student, code, "fresh")
 
     # --- slips
 
@@ -475,6 +560,19 @@ def test_a_term_with_the_steps_that_once_gave_wrong_grades():
         term.drop_or_come_back()
         term.fresh_export()
         term.penalty_and_extension(10, "ann", 1)
+        term.end_of_term()
+
+
+@pytest.mark.slow
+def test_a_term_of_staff_in_a_hurry():
+    term = Term()
+    with term.stack:
+        term.deadline(Code([3], 4, False), {"cem": Code([3], 4, False)}, None, True, answers_at_once=False)
+        term.grade_typed_after_an_appeal("cem", keeps=True, roster="old")
+        term.late_work_whose_import_is_skipped("dan", Code([1], 3, False))
+        term.late_work_after_a_corrected_hidden_test("dan", [3], "old")
+        term.end_of_term()
+        assert [float(cell) for cell in (term.gradebook | term.typed).values()] == [18, 51, 18, 20]
 
 
 def test_a_term_with_numbers_from_staff():
@@ -484,6 +582,7 @@ def test_a_term_with_numbers_from_staff():
         term.wrong_test_that_is_fixed_later(0, by_hand=False)
         term.grade_typed_after_an_appeal("cem", keeps=True)
         term.correction("ann", 25, "x", "p")
+        term.end_of_term()
 
 
 @pytest.mark.slow

@@ -189,6 +189,20 @@ def points(grading):
 
 
 @pytest.mark.slow
+def test_what_0_9_has_exported_stays_final_and_its_question_stays_open(tmp_path):
+    """It held back the refused work of 105, and the missing work of 106, which Canvas shows as handed in."""
+    canvas = unpack("f495d74d4", tmp_path) / "canvas"
+    before = points(canvas)
+    said = lab("grade", "--out", canvas, status=3).stdout
+    assert points(canvas) == before | {"105": None, "106": None}
+    assert (before["101"], before["102"], before["103"]) == (5, 5, 0)
+    assert re.findall(r"Please decide: (\d+)", said) == ["102", "105", "106"]
+    assert not (canvas / "import.csv").exists()
+    output("regrade", canvas, "--student", 102, "--student", 105, "--student", 106, "--accept", "grade")
+    assert points(canvas) == before
+
+
+@pytest.mark.slow
 def test_late_work_keeps_its_hand_ins_and_dates(newer_files):
     """The test gives 2 points, and each day late costs a tenth of them."""
     late = newer_files / "late"

@@ -22,7 +22,7 @@ from labs.grade.intake.platforms.list_format import ListWriter
 from labs.grade.intake.roster import Roster, Row, canonical_id, loose_id, unique_places
 from labs.grade.intake.submission_owners import name_key
 from labs.support.exit_status import BadUsage
-from labs.support.text import truncate_middle
+from labs.support.text import pluralize, truncate_middle
 
 AddedCells = dict[str, dict[int, str]]
 """Cells for a roster, by heading and line."""
@@ -64,7 +64,10 @@ def join(files: Sequence[Path], lab: str, column: str | None) -> JoinedTables:
         for row in other.roster.student_rows:
             if row.line in lines:
                 cells.add(lines[row.line], other, row)
-        notes.append(f"{other.file} adds to {len(set(lines.values()))} students of {main.file}")
+        count = pluralize(len(set(lines.values())), "student")
+        notes.append(f"{other.file} adds to {count} of {main.file}")
+        if other.roster.team_column is None:
+            notes[-1] += ", but has no column 'team'"
         if rest := [str(row.line) for row in other.roster.student_rows if row.line not in lines]:
             notes[-1] += f". Its other lines fit nobody there, and are left out: {truncate_middle(', '.join(rest))}"
     return JoinedTables(main.file, cells.added, notes)

@@ -1,14 +1,18 @@
 """The facts of an output folder, and the grades that follow from them.
 
-* `facts`: What was handed in, what the tests gave, and what staff decided. `journal` stores them.
+* `facts`: What was handed in, what the tests gave, and what staff decided. `journal` stores them, and
+  `journal_format` marks which release has written them.
 * `grading_paths`: Finds the course and the hidden tests of a folder that has moved.
 * `counted_hand_in`: Which hand-in counts. `arrival_times` says when it came, and `deadlines` how late that is.
   `late_marks` checks the times in a roster.
 * `compute_grades`: Computes the grades and the missing runs from the facts. `student` holds the facts about one
-  student.
+  student, and `merge_results` combines the results of several runs.
+* `finality`: Decides whether each grade is final or pending, from the questions of the next three modules.
+* `work_questions`: Whether we have a student's real work.
+* `result_questions`: Whether each test has a verdict, and is the test that the rest of the class had.
 * `staff_questions`: What staff have to decide, for example whether a hand-in without a time was late.
 * `team_questions`: Asks a question once for all members of a team, and asks which of their different uploads counts.
-* `held_grades`: The questions about work for another edition or with a missing lab, and about doubtful zeros.
+* `shared_questions`: Asks a question once for all students whom it concerns.
 * `double_counting`: Finds the corrections that may count twice, because the grade has changed since staff made them.
 * `decisions`: For each decision of staff, the fact that records it, and the options of `lab regrade` that make it.
 * `grade_changes`, `undo`: The grades that a command has changed, and how to undo that. `suggested_commands` spells out

@@ -67,6 +67,8 @@ def run(course: Course, address: str, jobs: Sequence[tuple[Work, GradingJob]], s
         client = Client(address, timeout=CONNECT_TIMEOUT, set_as_default=False)
     except (OSError, ValueError) as error:
         raise BadUsage(f"no Dask scheduler answers at {address}: {error}") from None
+    except TypeError, RuntimeError:  # TLS without a key, or TCP although the settings require TLS
+        raise BadUsage(f"{address} does not fit Dask's settings for TLS. See docs/staff/autograders.md") from None
     with client:  # at the end, the scheduler cancels the remaining tasks
         scheduler = _SchedulerClient(client, address, identity(course), any(job.limits for _, job in jobs), len(jobs))
         slots = scheduler.wait_for_slots()

@@ -59,7 +59,8 @@ def graded(folder):
         download(folder)
     (folder / "course.toml").write_text(COURSE)
     words = "grade submissions.zip --roster class.csv --lab lab1 --out grades --course course.toml"
-    lab(*words.split(), folder=folder, status=0)
+    lab(*words.split(), folder=folder, status=3)  # Cy has no work
+    (folder / "class.csv").touch()  # so it is fresh for the command on the page
 
 
 def mailed(folder):
