@@ -117,7 +117,7 @@ def _grade(course: Course, lab: Lab, tests: str, kinds: tuple[str, ...]) -> Grad
         run = time_command(["grade", *(str(submissions / kind) for kind in kinds), "--lab", tests, "--out", str(out)])
         grades = json.loads((out / "results.json").read_bytes())["submissions"]
     test_seconds = sum(test["seconds"] for grade in grades for test in grade["tests"])
-    lost_points = {grade["id"]: grade["max_points"] - grade["points"] for grade in grades}
+    lost_points = {each["id"]: sum(test["max_points"] - test["points"] for test in each["tests"]) for each in grades}
     return GradingCost(run.seconds, run.cpu_seconds, test_seconds, lost_points)
 
 

@@ -62,9 +62,6 @@ class GradeOptions:
     plan: GradingResources
     rosters: tuple[Path, ...] = ()
     """The tables of `--roster`."""
-    joined: JoinedTables | None = None
-    """The `rosters` as one. `grade` sets this and `roster`."""
-    roster: GivenRoster | None = None
     lab: tuple[str, ...] = ()
     """The labs or suites to test. If there are none, the labs that most submissions have are tested."""
     tests: Path | None = None
@@ -88,6 +85,9 @@ class GradeOptions:
     """The time at which the work in `sources` was handed in. It applies only to work that has no time of its own."""
     names_course: bool = False
     """Whether the command has `--course` or `--edition`. Otherwise the folder's course counts."""
+    joined: JoinedTables | None = None
+    """The `rosters` as one. `grade` sets this and `roster`."""
+    roster: GivenRoster | None = None
 
     @property
     def is_autograder(self) -> bool:

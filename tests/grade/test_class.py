@@ -27,11 +27,12 @@ from labs.scoring.results import Failure
 from labs.support import disk_space
 from labs.support.exit_status import BadUsage
 from tests.grade.classes import events, journal, results, right
-from tests.grade.office import READERS, in_this_process
+from tests.grade.office import READERS, export_again, in_this_process
 
 pytestmark = pytest.mark.slow
 
 OUT, PLAN = Path("out"), grader.GradingResources(at_once=1)
+ROSTERS = (Path("class.csv"),)
 CANVAS = "Student,ID,Section,Lab 1 draft (1),Lab 1 final (2)\nPoints Possible,,,5,20\nA,ann,1,,\nB,bob,1,,\n"
 
 
@@ -62,8 +63,17 @@ def today(lab1, tmp_path, monkeypatch):
 
 
 def lab_grade(roster="id\nann\nbob\ncem\n", **options):
+    """Grade with a fresh roster, and confirm the 0 of each student without work."""
     Path("class.csv").write_text(roster)
-    return grade(GradeOptions(inherited_course(), (Path("class"),), OUT, PLAN, Path("class.csv"), ("lab1",), **options))
+    status = grade(GradeOptions(inherited_course(), (Path("class"),), OUT, PLAN, ROSTERS, ("lab1",), **options))
+    if options.get("dry_run") or not (missing := [name for name, each in results(OUT).items() if is_asked_for(each)]):
+        return status
+    lab_regrade(students=tuple(missing), accept="zero")
+    return lab_grade(roster, **options)
+
+
+def is_asked_for(result):
+    return any(question["kind"] == "no work" for question in result["questions"])
 
 
 def lab_regrade(**options):
@@ -75,6 +85,9 @@ def points():
 
 
 def exported():
+    """Export the roster again, and return the last column of the file to import."""
+    export_again("class.csv")
+    grade(GradeOptions(inherited_course(), (), OUT, PLAN, ROSTERS))
     return [row[-1] for row in csv.reader((OUT / "import.csv").read_text().splitlines())]
 
 
@@ -111,7 +124,7 @@ def test_limits_and_seconds_are_each_remembered(monkeypatch):
         options = {"limits": limits, "seconds": seconds, "sandbox": True, "at_once": 1, "workers": 1, "cluster": None}
         right(Path(f"class/student{number}"))
         plan = grader.GradingResources.taken_from(options)
-        grade(GradeOptions(inherited_course(), (Path("class"),), OUT, plan, None, ("lab1",)))
+        grade(GradeOptions(inherited_course(), (Path("class"),), OUT, plan, (), ("lab1",)))
     jobs = [call.args[1] for call in running.call_args_list if call.args[1].id != "ann"]
     assert [(job.limits.files, job.seconds) for job in jobs] == [(9, 3600), (9, 50), (7, 50), (7, 50), (7, 60)]
 
@@ -119,7 +132,7 @@ def test_limits_and_seconds_are_each_remembered(monkeypatch):
 @pytest.mark.parametrize(("at_once", "is_paced"), [(None, True), (8, False)])
 def test_jobs_wait_for_room_unless_the_user_says_how_many_run_at_once(monkeypatch, at_once, is_paced):
     monkeypatch.setattr(local, "JobThrottle", throttle := Mock(wraps=local.JobThrottle))
-    grade(GradeOptions(inherited_course(), (Path("class"),), OUT, grader.GradingResources(at_once), None, ("lab1",)))
+    grade(GradeOptions(inherited_course(), (Path("class"),), OUT, grader.GradingResources(at_once), (), ("lab1",)))
     assert (throttle.called, points()) == (is_paced, {"ann": 100})
 
 
@@ -136,7 +149,7 @@ def test_a_whole_lab_of_a_release_keeps_its_scale_until_a_full_regrade(today, la
     today[:] = [replace(test, points=1.25, essential=False) for test in suites[0][:24] + suites[1][:56]]
     lab_grade()
     lines = journal(OUT)
-    del lines[0]["selection"]
+    del next(line for line in lines if "selection" in line)["selection"]
     (OUT / "journal.jsonl").write_text("".join(f"{json.dumps(line)}\n" for line in lines))
     today[:] = lab1
     right(Path("class/bob"))
@@ -186,7 +199,7 @@ def test_a_team_has_one_run_and_each_member_their_own_corrections():
 def test_unmatched_work_needs_attention_until_it_is_renamed():
     right(Path("class/bbo"))
     assert lab_grade(dry_run=True) == lab_grade() == 3
-    assert exported()[1:] == ["100", "", ""]
+    assert exported()[1:] == ["100", "0", "0"]
     Path("class/bbo").rename("class/bob")
     assert lab_grade() == 0
     assert points() == {"ann": 100, "bob": 100, "cem": 0}
@@ -195,8 +208,8 @@ def test_unmatched_work_needs_attention_until_it_is_renamed():
 def test_late_work_does_not_turn_unclear_work_into_no_points():
     shutil.make_archive("class/bob", "zip", right(Path("class/bob")))
     right(Path("late/cem"))
-    assert lab_grade() == grade(GradeOptions(inherited_course(), (Path("late"),), OUT, PLAN, Path("class.csv"))) == 3
-    assert exported()[1:] == ["100", "", "100"]
+    assert lab_grade() == grade(GradeOptions(inherited_course(), (Path("late"),), OUT, PLAN, ROSTERS)) == 3
+    assert exported()[1:] == ["100", "100"]
 
 
 def test_an_unclear_column_must_be_named_once_before_tests_run():
@@ -209,7 +222,7 @@ def test_an_unclear_column_must_be_named_once_before_tests_run():
 
 
 def test_a_dry_run_shows_the_plan_and_writes_nothing(capsys):
-    assert lab_grade(CANVAS, column="Lab 1 final", dry_run=True) == 0
+    assert lab_grade(CANVAS, column="Lab 1 final", dry_run=True) == 3
     said = capsys.readouterr().out
     for part in ("ann (A): class/ann", "Nothing handed in: 1\n  bob", "'Lab 1 final (2)'", "1 run: roughly"):
         assert part in said
@@ -219,7 +232,7 @@ def test_a_dry_run_shows_the_plan_and_writes_nothing(capsys):
 @pytest.mark.parametrize(("seconds", "warns"), [(3600, False), (1, True)])
 def test_a_dry_run_warns_if_the_time_limit_is_too_short(capsys, seconds, warns):
     plan = grader.GradingResources(workers=1, seconds=seconds)
-    grade(GradeOptions(inherited_course(), (Path("class"),), OUT, plan, None, ("lab1",), dry_run=True))
+    grade(GradeOptions(inherited_course(), (Path("class"),), OUT, plan, (), ("lab1",), dry_run=True))
     assert ("Raise --seconds" in capsys.readouterr().out) == warns
 
 
@@ -258,7 +271,7 @@ def late_work(name, roster=None):
     (right(Path("late", name)) / "lab1_pbservice/late.py").write_text(f"# {name}")
     if roster:
         Path("class.csv").write_text(roster)
-    return grade(GradeOptions(inherited_course(), (Path("late"),), OUT, PLAN, roster and Path("class.csv")))
+    return grade(GradeOptions(inherited_course(), (Path("late"),), OUT, PLAN, ROSTERS if roster else ()))
 
 
 def test_work_that_is_no_longer_there_keeps_its_grade_unless_it_was_another_students(capsys):
@@ -291,8 +304,8 @@ def test_work_that_waits_for_its_tests_needs_attention(monkeypatch, capsys):
     monkeypatch.setattr(grader, "RunningJob", Mock(side_effect=KeyboardInterrupt))
     assert late_work("bob") == 130
     assert lab_regrade(students=("ann",), add=-1, reason="late") == 3
-    assert "Not graded yet, and so in none of the files: bob" in capsys.readouterr().out
-    assert exported()[1:] == ["99", "", "0"]
+    assert "No grade yet: bob: some tests are still to run" in capsys.readouterr().out
+    assert points() == {"ann": 99, "bob": None, "cem": 0}
 
 
 @pytest.mark.parametrize(
@@ -340,7 +353,7 @@ def test_a_wrong_row_of_corrections_changes_no_grade(row, complaint):
     Path("late.csv").write_text(f"student,add,reason\nann,-1,late\n{row}\n")
     with pytest.raises(BadUsage, match=complaint):
         lab_regrade(corrections=Path("late.csv"))
-    assert Journal(inherited_course(), OUT).grades["ann"].points == 100
+    assert Journal(inherited_course(), OUT).grades["ann"].total == 100
 
 
 @pytest.mark.parametrize("cause", ["", "not loaded"])
@@ -389,7 +402,7 @@ def test_a_damaged_late_archive_replaces_nothing():
     Path("late").mkdir()
     Path("late/ann.zip").write_text("junk")
     assert grade(GradeOptions(inherited_course(), (Path("late"),), OUT, PLAN)) == 3
-    assert (points()["ann"], exported()[1], (OUT / "submissions/ann").is_dir()) == (100, "", True)
+    assert (points()["ann"], (OUT / "submissions/ann").is_dir()) == (None, True)
     assert (lab_grade(), exported()[1]) == (0, "100")
 
 

@@ -135,7 +135,7 @@ def test_grades_are_the_same_as_on_one_machine_even_if_a_worker_dies(tmp_path: P
 
     lab(*words, "--out", tmp_path / "here", status=3)
     assert timeless(results(tmp_path / "there")) == timeless(results(tmp_path / "here"))
-    assert [each["points"] for each in results(tmp_path / "there").values()] == [6, 4, 6, 0]
+    assert [each["points"] for each in results(tmp_path / "there").values()] == [6, 4, 6, None]
     tested = [event["students"] for event in journal(tmp_path / "there") if event["event"] == "tested"]
     assert sorted(tested) == [["alice"], ["bob"], ["carol"], ["dave"]]
 

@@ -4,10 +4,14 @@ import json
 import re
 from datetime import datetime, timedelta
 from pathlib import Path
+from unittest.mock import Mock, patch
 
 import pytest
+from msgspec.structs import replace
 
 from labs.course import read_course, version_hash
+from labs.grade.running import grader, local
+from labs.grade.running.job import GradingResult
 from labs.support.exit_status import BadUsage
 from tests.grade import laws, platforms
 from tests.grade.office import DUE, GOOD, LONG, OUT, WEAK, Code, column, imported, write
@@ -103,6 +107,25 @@ def test_an_autograder_reports_what_has_run(office):
     write(Path("class/ann"), Code([], 3, False))
     assert office.run(f"grade class/ann {OUT} --gradescope results.json")[0] == 0
     assert json.loads(Path("results.json").read_text())["score"] == 5
+
+
+def test_an_autograder_saves_its_results_while_the_tests_run(office, monkeypatch):
+    """Gradescope may stop it at any time."""
+    write(Path("class/ann"), GOOD)
+    job = Mock(attempts=[replace(office.catalogue()[0], status="passed", runs=1)])
+    seen = []
+
+    def poll():
+        if Path("results.json").exists():
+            seen.append(json.loads(Path("results.json").read_text()))
+            return GradingResult("refused", "the end of this test", [], 1.0)
+        return None
+
+    job.poll = poll
+    monkeypatch.setattr(local, "PROGRESS_INTERVAL", 0)
+    with patch.object(grader, "RunningJob", return_value=job):
+        office.run(f"grade class/ann {OUT} --gradescope results.json")
+    assert (seen[0]["score"], "1 of 4 tests have run until now" in seen[0]["output"]) == (4, True)
 
 
 # --- the tests of the rest of the class ------------------------------------------------------------------------------

@@ -48,7 +48,10 @@ def graded(tmp_path_factory: pytest.TempPathFactory) -> Path:
     )
     words = "--roster", folder / "class.csv", "--out", folder / "out", *QUICK
     done = lab("grade", *words, status=3)
-    assert "6 submissions, 3 tests: 0 to 6 of 6 points" in done.stdout
+    assert "6 students, 3 tests: 0 to 6 of 6 points" in done.stdout
+    lab("regrade", folder / "out", "--accept", "zero", status=0)
+    (folder / "class.csv").touch()
+    lab("grade", *words, status=0)
     return folder / "out"
 
 
@@ -95,7 +98,7 @@ def test_grades_csv_has_a_row_for_each_student_and_no_formulas(graded: Path) -> 
 @pytest.mark.slow
 def test_points_of_a_part_of_a_lab_do_not_get_into_the_column_of_the_lab(graded: Path) -> None:
     rows = csv.DictReader((graded / "import.csv").read_text(encoding="utf-8-sig").splitlines())
-    assert [(row["Lab 1"], row["viewservice"]) for row in rows][:3] == [("", "6"), ("", "4"), ("", "0")]
+    assert [(row.get("Lab 1"), row["viewservice"]) for row in rows][:3] == [(None, "6"), (None, "4"), (None, "0")]
 
 
 @pytest.mark.slow
@@ -159,9 +162,11 @@ def test_a_students_page_explains_failures(graded: Path) -> None:
 
 @pytest.mark.slow
 def test_a_graded_submission_is_not_graded_again(graded: Path) -> None:
-    before = {file: file.stat().st_mtime_ns for file in graded.rglob("*.*") if "runs" not in file.parts}
-    done = lab("grade", "--roster", graded.parent / "class.csv", "--out", graded, *QUICK, status=3)
-    assert "6 of 6 submissions have their grade already" in done.stdout
+    files = [file for file in graded.rglob("*.*") if "runs" not in file.parts]
+    before = {file: file.stat().st_mtime_ns for file in files if file.name not in ("import.csv", "journal.jsonl")}
+    (graded.parent / "class.csv").touch()
+    done = lab("grade", "--roster", graded.parent / "class.csv", "--out", graded, *QUICK, status=0)
+    assert "6 of 6 submissions have their results already" in done.stdout
     assert events(graded, "began").count("alice") == 1
     after = {file: file.stat().st_mtime_ns for file in before}
     assert after == before
@@ -201,7 +206,8 @@ def test_only_a_changed_submission_is_graded_again(tmp_path: Path) -> None:
     assert set(began) == {"alice", "bob"}
     (tmp_path / "class" / "bob" / "lab1_pbservice" / "roles.py").write_text("raise OSError('mine')")
     done = lab("grade", tmp_path / "class", "--out", tmp_path / "out", *quick, status=0)
-    assert "bob: the files have changed. The earlier ones got 2 points" in done.stdout
+    assert "bob: the files have changed" in done.stdout
+    assert "bob: from 2 to 0" in done.stdout
     # Only bob is graded again. Bob may be in the list twice, because a test that fails on a busy machine is repeated.
     assert set(events(tmp_path / "out", "began")[len(began) :]) == {"bob"}
     assert [each["points"] for each in results(tmp_path / "out").values()] == [2, 0]
@@ -216,6 +222,7 @@ def test_late_work_that_is_named_by_another_column_of_the_roster_changes_no_othe
     (tmp_path / "class.csv").write_text("id,login\n101,alice\n104,eve\n")
     options = ("--roster", tmp_path / "class.csv", "--out", tmp_path / "out", "--lab", "viewservice")
     for place in ("class/alice", "late/104"):
+        (tmp_path / "class.csv").touch()
         lab("grade", right(tmp_path / place).parent, *options, "-k", "first_primary")
     assert list(results(tmp_path / "out")) == ["alice", "eve"]
     assert (tmp_path / "out/import.csv").read_text().split()[1:] == ["101,alice,2", "104,eve,2"]
@@ -243,10 +250,11 @@ def test_late_work_in_a_folder_of_its_own_changes_no_other_grade_unnoticed(tmp_p
     for place in ("class/alice", "class/bob", "late/carol"):
         right(tmp_path / place)
     broken(tmp_path / "late/bob")
-    assert lab("grade", tmp_path / "class", *options, "-k", "first_primary").returncode == 0
+    assert lab("grade", tmp_path / "class", *options, "-k", "first_primary").returncode == 3
     said = lab("grade", tmp_path / "late", *options, "-k", "first_primary").stdout
     assert [each["points"] for each in results(tmp_path / "out").values()] == [2, 0, 2]
-    assert re.findall(r"(\w+): .*/late/\w+ replaces .*/class/\w+, which got 2 points", said) == ["bob"]
+    assert re.findall(r"(\w+): .*/late/\w+ replaces .*/class/\w+", said) == ["bob"]
+    assert "bob: from 2 to 0" in said
     shutil.rmtree(tmp_path / "class/alice")
     lab("grade", tmp_path / "class", *options, "-k", "first_primary")
     assert results(tmp_path / "out")["alice"]["outcome"] == "missing"
@@ -272,7 +280,7 @@ def test_an_interrupted_grader_continues_where_it_stopped(tmp_path: Path, number
     words = ("grade", tmp_path / "class", "--out", out, *SLOW, "-n", "2", "--workers", "1")
     grader = started(*words)
     try:
-        until(lambda: count_finished(out) >= 3 and (out / "gradescope" / "alice.json").exists(), "some tests to finish")
+        until(lambda: count_finished(out) >= 3, "some tests to finish")
         grader.send_signal(number)
         said, _ = grader.communicate(timeout=LIMIT)
     finally:
@@ -282,9 +290,6 @@ def test_an_interrupted_grader_continues_where_it_stopped(tmp_path: Path, number
         assert "the same command continues from here" in said
     until(lambda: not runs_of(out), "its tests to stop")
     done_before = finished_tests(out)
-    so_far = json.loads((out / "gradescope" / "alice.json").read_text())
-    check_gradescope(so_far)
-    assert "of 4 tests have run until now" in so_far["output"]
     with (out / "journal.jsonl").open("a") as file:
         file.write('{"event":"tested","students":["alice"],"res')  # an incomplete line, as after a crash
     lab(*words, status=0)

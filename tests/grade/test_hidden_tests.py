@@ -110,7 +110,7 @@ def test_a_copied_folder_uses_its_own_hidden_tests_or_those_that_staff_name(grad
         journal = Journal(inherited_course(), copy / "out", named)
         journal.add_places()
         assert journal.grades["alice"].tests[1].id == f"{place}/test_more.py::test_hidden"
-        assert journal.grades["alice"].points == results(graded)["alice"]["points"]
+        assert journal.grades["alice"].total == results(graded)["alice"]["points"]
 
 
 def test_hidden_tests_are_added_to_a_graded_folder(graded: Path, tmp_path: Path) -> None:

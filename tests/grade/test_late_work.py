@@ -14,7 +14,7 @@ from labs.grade.ledger import counted_hand_in, deadlines
 from labs.grade.ledger.facts import Deadline
 from labs.grade.running import grader, progress
 from labs.support.exit_status import BadUsage
-from tests.grade.office import DUE, GOOD, OUT, WEAK, Code, column, edit_journal, hand_in, write
+from tests.grade.office import DUE, GOOD, OUT, WEAK, Code, column, edit_journal, hand_in, totals, write
 
 
 def test_a_fall_ends_the_output_and_its_command_undoes_it(office):
@@ -47,7 +47,7 @@ def test_earlier_files_count_only_if_the_student_went_back(office, first, later,
     hand_in(office, later, GOOD)
     for _ in range(2):
         hand_in(office, last, WEAK, status=status)
-    assert column() == [points]
+    assert (totals(), column()) == ([points], ["" if status else points])
     office.lab("regrade out --student 7 --choose 2")
     hand_in(office, last, WEAK)
     assert column() == ["10"]

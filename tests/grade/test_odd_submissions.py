@@ -120,9 +120,9 @@ def test_two_submissions_for_one_student_do_not_stop_the_others(tmp_path: Path) 
     lab(*words, status=3)
     found = results(tmp_path / "out")
     assert {name: (each["points"], each["outcome"]) for name, each in found.items()} == {
-        "101": (0, "refused"),
+        "101": (None, "refused"),
         "102": (2, "graded"),
-        "lab1_pbservice": (0, "refused"),
+        "lab1_pbservice": (None, "refused"),
     }
     assert "class/101, class/Participant 101" in found["101"]["note"]
     rmtree(tmp_path / "class" / "Participant 101")

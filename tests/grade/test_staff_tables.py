@@ -8,7 +8,7 @@ import openpyxl
 import pytest
 
 from labs.support.exit_status import BadUsage
-from tests.grade.office import DUE, GOOD, OUT, column, hand_in, write
+from tests.grade.office import DUE, GOOD, OUT, column, hand_in, totals, write
 
 
 @pytest.fixture(autouse=True)
@@ -53,7 +53,7 @@ def test_each_form_of_a_table_gives_the_same_extension(office, text):
 @pytest.mark.sampled
 def test_a_day_in_a_workbook_means_its_end_unless_it_shows_a_time(office, cell, points):
     said = office.lab(f"regrade out --extensions {workbook(['student', 'extension'], [101, cell])}", None)
-    assert (column()[0], "ends at 00:00" in said) == (points, cell == datetime(2026, 3, 4))
+    assert (totals()[0], "ends at 00:00" in said) == (points, cell == datetime(2026, 3, 4))
 
 
 @pytest.mark.parametrize(

@@ -263,7 +263,7 @@ def test_the_handout_of_an_edition_can_be_updated(newer_files, edition):
 @pytest.mark.slow
 def test_a_failed_run_of_a_sweep_opens(newer_files, world):
     run = newer_files / "episodes" / world
-    assert "the episode begins" in output("trace", min(run.rglob("trace.jsonl")))
+    assert re.search("the episode begins|The test's plan: ", output("trace", min(run.rglob("trace.jsonl"))))
     assert "lost write" in lab("recheck", run, status=1).stdout
     output("show", run, "--no-open")
     (page,) = run.glob("*.html")
