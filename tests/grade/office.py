@@ -92,7 +92,7 @@ def export_again(file="list.csv"):
 def edit_journal(edit):
     """Turn the journal into one of an earlier release. `edit` changes an event, and returns False to drop it."""
     file = Path("out/journal.jsonl")
-    newer = ("format", "roster used", "gradebook")
+    newer = ("format", "roster used", "gradebook", "published")
     events = [event for event in map(json.loads, file.read_text().splitlines()) if event["event"] not in newer]
     for event in events:
         event.pop("replaces_verdicts", None)

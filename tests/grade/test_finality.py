@@ -233,6 +233,15 @@ def test_late_work_from_canvas_is_one_question_with_a_table(office):
     assert [row["student"] for row in laws.table("times.csv")] == ["102"]
 
 
+def test_a_page_does_not_name_the_points_that_a_pending_grade_would_have_had(office):
+    canvas_class(late=1)
+    office.lab(f"{GRADE} {DUE}", 3)
+    office.lab("regrade out --student 101 --handed-in 2026-03-03")
+    assert (column("before"), "you had" in Path("out/students/101.html").read_text()) == (["", ""], False)
+    office.lab("regrade out --student 101 --extension 1")
+    assert "you had 9." in Path("out/students/101.html").read_text()
+
+
 def test_a_time_in_the_table_does_not_go_to_a_later_attempt(office):
     uploads = canvas_class(late=1)
     office.lab(f"{GRADE} {DUE}", 3)

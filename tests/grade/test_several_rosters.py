@@ -109,7 +109,7 @@ def test_a_skipped_import_loses_no_grade(canvas):
     canvas.lab(GRADE, 3)
     write(Path("late/12"), WEAK)
     export_again()
-    assert "An earlier file to import had 2 of these grades" in canvas.lab("grade late --out out --roster list.csv")
+    assert "An earlier import.csv had 2 of these grades" in canvas.lab("grade late --out out --roster list.csv")
     assert changes() == {"11": "10", "12": "6", "13": "6"}
 
 

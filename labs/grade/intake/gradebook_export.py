@@ -126,8 +126,8 @@ def _announcement(
     written = [each for each in cells.exported if each.row.line in changed]
     if repeated := sum(_was_exported(each, histories) for each in written):
         yield (
-            f"An earlier file to import had {repeated} of these grades, too. If you have imported that file, this "
-            "roster is out of date, so export it again."
+            f"An earlier import.csv had {repeated} of these grades, but this roster lacks them. That is right if you "
+            "have not imported that file. Otherwise, export the roster again."
         )
     if names := [each.grade.name_and_id for each in written if each.grade.total > each.grade.max_points]:
         yield f"{table.writer.above_maximum}: {'; '.join(names)}"

@@ -43,6 +43,7 @@ from labs.grade.ledger.facts import (
     Graded,
     HandedIn,
     JournalHeader,
+    Published,
     ReferenceAdded,
     Regraded,
     Rescaled,
@@ -93,6 +94,7 @@ class Ledger:
         self.accepted_missing_labs: frozenset[str] = frozenset()
         self.trusts_listed_times = False
         self.gradebook_questions: Mapping[str, Question] = {}
+        self.published = Published(frozenset())
 
     @property
     def has_results(self) -> bool:
@@ -175,6 +177,8 @@ class Ledger:
                 self._note_earlier_exports(fact)
             case GradebookCompared():
                 self.gradebook_questions = fact.questions
+            case Published():
+                self.published = fact
             case ReferenceAdded():
                 self._add_reference(set(fact.labs), set(fact.digests))
             case Graded():
@@ -288,7 +292,11 @@ class Ledger:
         for name, old in old_grades.items():
             new = grade(self, name) if old else None
             if old and new and new.total != old.total:
-                self.students[name].before = old.total
+                self.students[name].before = self._shown_points(old)
+
+    def _shown_points(self, old: Grade | None) -> Points | None:
+        """Return the points of a grade, or None if it was pending, so that nobody has seen them."""
+        return None if old is None or old.outcome == "held" or old.id in self.published.pending else old.total
 
     def _date(self, fact: DatesChanged) -> None:
         """Apply the extensions and the times of hand-ins that staff have named."""
@@ -370,7 +378,7 @@ class Ledger:
                 student.results = merge_results.regraded(old, new, fact.best, old_grade)
             if name in fact.results or fact.header:
                 student.remember_share(old_grade)
-                student.before = None if old_grade.outcome == "held" else old_grade.total
+                student.before = self._shown_points(old_grade)
                 student.legacy_grade = None
 
     def _correct(self, adjustments: Collection[Adjustment], confirms: bool) -> None:
@@ -389,7 +397,7 @@ class Ledger:
                 student.note_grading_by_hand(adjustment, is_general=reason_key(adjustment.reason) in general_reasons)
             if adjustment.amount != earlier.amount:
                 student.legacy_grade = None
-                student.before = old_grade.total if old_grade else None
+                student.before = self._shown_points(old_grade)
 
     def _reasons_for_tested_work(self, adjustments: Collection[Adjustment]) -> set[str]:
         """Return the reasons that these corrections give for work that the tests have judged, as a class bonus does."""

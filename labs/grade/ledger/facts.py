@@ -410,6 +410,13 @@ class GradebookCompared(msgspec.Struct, tag="gradebook", tag_field="event"):
     """For each student whose cell does not take the grade without an answer of staff."""
 
 
+class Published(msgspec.Struct, tag="published", tag_field="event"):
+    """The files and pages were written. This replaces the previous such fact."""
+
+    pending: frozenset[str]
+    """The students who had no points in them."""
+
+
 class ReferenceAdded(msgspec.Struct, tag="reference", tag_field="event"):
     """Submissions may use the reference solutions of these labs, too."""
 
@@ -448,6 +455,7 @@ Fact = (
     | Accepted
     | ExportedEarlier
     | GradebookCompared
+    | Published
     | ReferenceAdded
     | Graded
     | Rescaled

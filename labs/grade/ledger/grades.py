@@ -212,7 +212,7 @@ PENDING_REASONS: Final[dict[QuestionKind, str]] = {
     "other tests": "the rest of the class had other tests",
     "same files": "the same files got other points",
     "correction": "a correction is in doubt",
-    "gradebook": "the gradebook does not take the grade",
+    "gradebook": "its cell in the gradebook is in doubt",
     "zero": "the work may not be the real one",
     "no work": "no work was found",
     "not due": "the work is not due yet",

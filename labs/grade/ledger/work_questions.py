@@ -23,7 +23,7 @@ MAX_DIFFERENCES_SHOWN: Final = 5
 MAX_DIFFERENCE_LENGTH: Final = 200
 _NO_WORK: Final = (
     "no work was found. It may be in a newer download, under another name, or with a partner. "
-    "If students work in teams, repeat your lab grade with a table of the teams as a further --roster"
+    "If a team is missing, repeat your lab grade with a table of the teams as a further --roster"
 )
 
 

@@ -16,7 +16,7 @@ from labs.grade.intake.roster_age import GivenRoster
 from labs.grade.ledger import deadlines, finality, points_scale, shared_questions
 from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.export_history import CellHistory
-from labs.grade.ledger.facts import GradebookCompared
+from labs.grade.ledger.facts import GradebookCompared, Published
 from labs.grade.ledger.grades import FORMAT_VERSION, ClassResult, Grade, GradingStats, points_text
 from labs.grade.ledger.journal import Journal, now
 from labs.grade.ledger.suggested_commands import CommandBuilder
@@ -95,6 +95,9 @@ def write_files(journal: Journal, commands: CommandBuilder, fresh: GivenRoster |
     ledger, export = publication.ledger, publication.export
     if ledger.gradebook_questions != journal.ledger.gradebook_questions:
         journal.add(GradebookCompared(dict(ledger.gradebook_questions)))
+    published = Published(frozenset(name for name, grade in publication.grades.items() if grade.points is None))
+    if published != journal.ledger.published:
+        journal.add(published)
     if export:
         journal.add_cells(export.typed.histories)
         if fresh and export.exported:
