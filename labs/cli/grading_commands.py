@@ -168,10 +168,10 @@ def grade(**options: Any) -> int:
 )
 @click.option(
     "--accept",
-    type=click.Choice(["choices", "grade", "missing-labs", "times", "zero"]),
+    type=click.Choice(["choices", "grade", "match", "missing-labs", "results", "times", "zero"]),
     metavar="WHAT",
     help="Answer a question: grade despite a handout's other `choices` or `missing-labs`, trust the roster's "
-    "`times`, confirm a `zero`, or make a student's `grade` final as it is.",
+    "`times`, confirm a `zero`, a `match` or `results`, or make a student's `grade` final as it is.",
 )
 @click.option("--hand-ins", is_flag=True, help="Only list the attempts and the extension of each student.")
 @click.option("--choose", type=click.IntRange(min=1), metavar="NUMBER", help="Let this attempt of the student count.")

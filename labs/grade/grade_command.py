@@ -330,7 +330,9 @@ def run_missing(journal: Journal, request: GradeOptions, without_files: list[str
         if request.is_autograder and not interrupted:  # it has nobody to ask
             grades = finality.grades(journal.ledger, now()).values()
             journal.add(finality.acceptance(each for each in grades if each.outcome not in RETRY_OUTCOMES))
-        roster_file = None if interrupted else request.roster  # the rest of the class will need it, too
+        is_our_copy = request.class_list.resolve() == (request.out / result_files.ROSTER_FILE).resolve()
+        # Our copy is never fresh. After an interruption, the rest of the class still needs the roster.
+        roster_file = None if interrupted or is_our_copy else request.roster
         status = publish(console, request.commands, journal, grading_stats, roster_file, is_routine)
     if interrupted:
         console.print(Text("interrupted: the same command continues from here", "red"))

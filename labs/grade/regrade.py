@@ -87,7 +87,7 @@ class RegradeOptions:
     gradebook: str | None = None
     """Whether to "keep" or to "replace" the numbers that were typed into the gradebook."""
     accept: str | None = None
-    """The kind of question that staff answer: "choices", "missing-labs", "times" or "zero". "grade" is for all."""
+    """The kind of question that staff answer: "choices", "missing-labs", "times", or one of `ACCEPTED_KINDS`."""
     reference: str | None = None
     names_course: bool = False
     """Whether the command has `--course` or `--edition`. Otherwise the folder's course counts."""
@@ -139,7 +139,9 @@ def regrade(request: RegradeOptions) -> int:
             return _count(
                 journal, request, choose_hand_in.choice_for_team(journal.ledger, owner, request.choose, request.out)
             )
-        request = replace(request, students=names.ids(request.students, request.teams), teams=())
+        # Work without a row may have the name of a student, whom `names` would prefer.
+        if request.accept != "match" or request.teams or not old.keys() >= set(request.students):
+            request = replace(request, students=names.ids(request.students, request.teams), teams=())
         if request.hand_ins:
             choose_hand_in.show(journal.ledger, (old[name] for name in request.students or old))
             return _unchanged(journal, request)
@@ -215,8 +217,8 @@ def _accept(journal: Journal, request: RegradeOptions, what: str, grades: Mappin
     """Answer the open questions of one kind for the chosen students, or else for all."""
     if what == "times" and request.students:
         raise BadUsage("--accept times is for the whole class. For one student, use --handed-in")
-    if what == "grade" and not request.students:
-        raise BadUsage("--accept grade makes a grade final despite all doubts. Name it with --student or --team")
+    if what in ("grade", "match", "results") and not request.students:
+        raise BadUsage(f"--accept {what} makes grades final despite a doubt. Name them with --student or --team")
     fact = _acceptance(journal.ledger, what, request.students, grades)
     if fact == Accepted():
         print(f"No open question is answered by --accept {what}")
@@ -227,12 +229,12 @@ def _acceptance(
     ledger: compute_grades.Ledger, what: str, named: Sequence[str], grades: Mapping[str, Grade]
 ) -> Accepted:
     """Return the fact of `--accept WHAT` for the `named` students, or for all if there are none."""
-    if what == "grade":
-        return finality.acceptance(grades[name] for name in named)
-    if what == "zero" and named:
-        return finality.acceptance((grades[name] for name in with_teammates(named, grades)), ("zero", "no work"))
-    if what == "zero":  # points for a copy of the given solution need the student's name
-        return finality.acceptance((each for each in grades.values() if not points(each.tests)), ("zero", "no work"))
+    if what in finality.ACCEPTED_KINDS:
+        if not named:  # points for a copy of the given solution need the student's name
+            named = [name for name, grade in grades.items() if not points(grade.tests)]
+        elif what == "zero":
+            named = with_teammates(named, grades)
+        return finality.acceptance((grades[name] for name in named), finality.ACCEPTED_KINDS[what])
     students = [ledger.students[name] for name in with_teammates(named or grades, grades)]
     if what == "times":
         arrivals = (compute_grades.arrival(ledger, each, each.number) for each in students)

@@ -307,6 +307,13 @@ def test_a_team_gets_one_page_for_its_repository_and_a_pending_grade_gets_none(o
     assert list(sent()) == ["lab-1-orr"], "the partner's grade is pending now"
 
 
+def test_a_page_has_the_name_of_its_clone_whatever_signs_that_has(office):
+    for name in ("ann@example.edu", "Fox, Cy (103)"):
+        write(Path("class", name), GOOD)
+    office.lab(f"grade class {OUT}")
+    assert {page.stem for page in Path("out/feedback").iterdir()} == {"ann@example.edu", "Fox, Cy (103)"}
+
+
 def test_no_page_gets_a_name_that_could_mean_another_student(office):
     for path in ("repos/a/mine", "repos/b/mine", "repos/ann"):
         write(Path(path), GOOD, path)

@@ -14,7 +14,7 @@ from labs.grade.running import grader, local
 from labs.grade.running.job import GradingResult
 from labs.support.exit_status import BadUsage
 from tests.grade import laws, platforms
-from tests.grade.office import DUE, GOOD, LONG, OUT, WEAK, Code, column, imported, write
+from tests.grade.office import DUE, GOOD, LONG, OUT, WEAK, Code, column, edit_journal, imported, write
 
 GRADE = f"grade class {OUT} --roster list.csv"
 
@@ -62,10 +62,12 @@ def test_a_running_extension_keeps_its_student_out_of_the_question(office):
     assert column() == ["10", "0", "0"]
 
 
-def test_an_extension_takes_a_confirmed_zero_back(office):
+@pytest.mark.parametrize("options", ["--student bo --extension 10", "--due '{later} UTC'"])
+def test_more_time_takes_a_confirmed_zero_back(office, options):
     make_class(ann=GOOD, bo=None)
     office.confirmed(f"{GRADE} --due '{datetime.now().date() - timedelta(days=3)} UTC'")
-    assert "bo: from 0 to no grade" in office.lab("regrade out --student bo --extension 10", 3)
+    later = datetime.now().date() + timedelta(days=3)
+    assert "bo: from 0 to no grade" in office.lab(f"regrade out {options.format(later=later)}", 3)
 
 
 @pytest.mark.parametrize(("options", "points"), [(f"--only not-run --seconds {LONG}", "10"), ("--accept grade", "0")])
@@ -86,6 +88,21 @@ def test_an_inconclusive_test_leaves_the_grade_pending(office, label, points):
     office.unclear_tests = []
     office.lab(answer(label, said))
     assert column() == [points]
+
+
+def test_accepting_a_timeout_does_not_waive_the_question_about_lateness(office):
+    write(Path("class/lee_LATE_7_50001_lab"), Code([], 3, False))
+    said = office.lab(f"grade class {OUT} {DUE}", 3)
+    office.lab(answer("to give no points for them", said), 3)
+    assert laws.seen()["7"].questions == ["the attempt is marked as late, but has no time"]
+
+
+def test_confirming_all_zeros_does_not_confirm_that_nobody_has_points(office):
+    make_class(ann=Code([0, 1, 2, 3], 4, False), bo=Code([3, 2, 1, 0], 4, False), cy=None)
+    said = office.lab(GRADE, 3)
+    office.lab("regrade out --accept zero", 3)
+    assert column() == ["", "", "0"]
+    office.lab(answer("if so", said))
 
 
 def test_an_acceptance_does_not_cover_later_work(office):
@@ -166,6 +183,33 @@ def test_a_run_without_a_verdict_keeps_the_earlier_one_unless_the_test_has_chang
     office.correct_hidden_test()
     office.lab("regrade out", 3)
     assert column() == [""]
+
+
+def as_of_0_9(event):
+    for test in event.get("results", {}).get("tests", []):
+        del test["version"]
+
+
+def test_results_of_an_earlier_release_are_compared_from_the_upgrade_on(office, monkeypatch):
+    make_class(ann=GOOD, bo=GOOD)
+    office.lab(GRADE)
+    edit_journal(as_of_0_9)
+    office.unclear_tests = [1]
+    office.lab("regrade out --student ann")
+    office.unclear_tests = []
+    office.lab("regrade out --student bo")
+    monkeypatch.setattr(grader, "test_versions", lambda _, tests: dict.fromkeys(tests, "corrected"))
+    assert "bo: the rest of the class had another version" in office.run("regrade out --student bo")[1]
+
+
+def test_an_old_export_stays_final_but_gets_no_page_while_a_question_is_open(office):
+    make_class(ann=GOOD)
+    Path("list.csv").write_text("id,handed in\nann,2026-03-05 10:00\n")
+    office.lab(GRADE)
+    edit_journal(as_of_0_9)
+    office.lab("grade --out out")
+    office.lab(f"regrade out {DUE}", 3)
+    assert (column(), laws.table("feedback.csv")) == (["10"], [])
 
 
 TESTS = """\

@@ -60,6 +60,26 @@ def test_staff_learn_that_a_column_of_tutorial_groups_makes_no_teams(canvas):
     assert "but has no column 'team'" in canvas.lab(f"{GRADE} --roster teams.csv", 3)
 
 
+def test_of_two_tables_of_ones_own_the_longer_one_is_the_class(office):
+    write(Path("class/ann"), GOOD)
+    Path("teams.csv").write_text("id,team\nann,red\nbo,red\n")
+    Path("list.csv").write_text("id\nann\nbo\ncy\n")
+    office.lab(f"grade class {OUT} --roster teams.csv --roster list.csv", 3)
+    assert column() == ["10", "10", ""]
+
+
+@pytest.mark.parametrize(
+    ("name", "rows"),
+    [("team-3-final", "1,A,Team 3\n3,B,Team 1\n"), ("Ann Lee Park", "lee,Bo Lee,\napark,Ann Lee Park,\n")],
+)
+def test_an_id_inside_a_name_does_not_count_if_that_is_the_name_or_team_of_others(office, name, rows):
+    for folder in (name, "9"):
+        write(Path("class", folder), GOOD)
+    Path("list.csv").write_text(f"id,name,team\n{rows}9,C,\n")
+    office.lab(GRADE, 3)
+    assert imported() == [["9", "C", "", "10"]]
+
+
 def test_forgotten_teams_give_the_partner_no_zero(canvas):
     assert "Please decide: 12: no work was found" in canvas.lab(GRADE, 3)
     assert changes() == {"11": "10", "13": "6"}
@@ -94,7 +114,7 @@ def test_tables_that_do_not_fit_together_are_refused(canvas, table, message):
         canvas.lab(f"{GRADE} --roster groups.csv --roster teams.csv")
 
 
-@pytest.mark.parametrize("roster", ["", "--roster list.csv"])
+@pytest.mark.parametrize("roster", ["", "--roster list.csv", "--roster out/roster.csv"])
 def test_late_work_does_not_send_the_grades_of_an_old_roster_again(canvas, roster):
     canvas.lab(GRADE, 3)
     write(Path("late/12"), WEAK)

@@ -180,7 +180,7 @@ class Term(Office, RuleBasedStateMachine):
                     assert self.work.get(self.owner(student), Code([], 0, False)).finishes < len(NAMES)
                     if self.answers_at_once:
                         self.confirmed.add(self.with_work(student))
-                        yield f"--student {student} --accept {'zero' if 'no work' in question else 'grade'}"
+                        yield f"--student {student} --accept {'zero' if 'no work' in question else 'results'}"
 
     def end_of_term(self):
         """Staff do what they are told until the gradebook has everything."""

@@ -73,12 +73,12 @@ def join(files: Sequence[Path], lab: str, column: str | None) -> JoinedTables:
     return JoinedTables(main.file, cells.added, notes)
 
 
-def _takes_points(table: Roster, lab: str, column: str | None) -> tuple[bool, bool]:
-    """Return whether a table is a platform's own export, and whether it has a column for the points."""
+def _takes_points(table: Roster, lab: str, column: str | None) -> tuple[bool, bool, int]:
+    """Return whether a table is a platform's own export, whether it has a column for the points, and its length."""
     has_column = False
     with suppress(BadUsage):  # the grader reports an unclear column
         has_column = bool(lab or column) and points_column.column(table, lab, column).position is not None
-    return type(table.writer) is not ListWriter, has_column
+    return type(table.writer) is not ListWriter, has_column, len(table.student_rows)
 
 
 # --- which rows belong together --------------------------------------------------------------------------------------

@@ -42,4 +42,4 @@ def last_path(roster: GivenRoster | None, used: Sequence[RosterUsed]) -> Path:
     """Return the file in which staff will probably save the next roster."""
     if roster:
         return roster.path
-    return Path(os.fsdecode(used[-1].path) if used and used[-1].path else "roster.csv")
+    return Path(os.fsdecode(used[-1].path) if used and used[-1].path else "new-roster.csv")

@@ -54,6 +54,7 @@ class OwnerIndex:
             (loose_id(each), row.line) for row, name in without_path for each in (name, *table.ids(row))
         )
         self._names = _grouped((name, row.line) for row, _ in without_path for name in self._names_of(row))
+        self._team_words = _grouped((name_key(table.team(row)), row.line) for row, _ in self.students)
         self._of_teams = _grouped(
             (normalize_name(row.cells[column]).casefold(), self._first_of_team(row))
             for row in table.student_rows
@@ -100,16 +101,20 @@ class OwnerIndex:
         """Return the line of the only student whose id is a whole word of this name, or [].
 
         An id may itself have several words, such as ann.lee. The 1 in lab_1 is no id, and the name of a
-        repository has its own rule.
+        repository has its own rule. If the name also has the full name or the team of others, as the 3 in
+        team-3 may be, it is unclear.
         """
         if self._repository_prefix and name.startswith(self._repository_prefix):
             return []
         name = _LAB_NUMBER.sub(" ", normalize_name(name)[:MAX_ID_LENGTH])
         words = list(re.finditer(r"[^\W_]+", name))
         lines: set[int] = set()
+        others = []
         for first, last in combinations_with_replacement(words, 2):
-            lines.update(self._similar_in_any_column.get(loose_id(name[first.start() : last.end()]), ()))
-        return list(lines) if len(lines) == 1 else []
+            part = name[first.start() : last.end()]
+            lines.update(self._similar_in_any_column.get(loose_id(part), ()))
+            others += [self._names.get(name_key(part)), self._team_words.get(name_key(part))]
+        return list(lines) if len(lines) == 1 and all(lines <= set(each) for each in others if each) else []
 
     def _first_of_team(self, row: Row) -> int:
         return self.teams.get(self._table.team(row).casefold(), [row.line])[0]

@@ -6,11 +6,23 @@ exported it. Every file, page and line reads `Grade.points` and `Grade.questions
 """
 
 from collections.abc import Collection, Iterable
+from typing import Final
 
 from labs.grade.ledger import compute_grades, result_questions, staff_questions, work_questions
 from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.facts import Accepted
 from labs.grade.ledger.grades import Grade, Question, QuestionKind
+
+ACCEPTED_KINDS: Final[dict[str, tuple[QuestionKind, ...] | None]] = {
+    "grade": None,
+    "match": ("owner", "team", "upload"),
+    "results": ("no verdict", "other tests", "no points"),
+    "zero": ("zero", "no work"),
+}
+"""The kinds of question that each value of `--accept` settles, or None for all.
+
+A printed answer must not settle other questions, too. Otherwise, accepting a timeout could waive a late penalty.
+"""
 
 
 def grades(ledger: Ledger, now: float) -> dict[str, Grade]:

@@ -84,7 +84,12 @@ class TestGrade(TestResult, kw_only=True):
     suite_version: str = ""
     """The hash of its suite's tests and the harness (`labs.course.version_hash`). "" in results of earlier releases."""
     version: str = ""
-    """The hash of this test and its helpers, without the harness. "" if an earlier release did not record it."""
+    """The hash of this test and its helpers, without the harness. "" if it is unknown."""
+
+    @property
+    def lasting_name(self) -> str:
+        """A name that stays if a public test moves to another file, or a hidden one to another folder."""
+        return self.id.rpartition("/")[2] if self.hidden else f"{self.suite}::{self.id.rpartition('::')[2]}"
 
     @property
     def has_verdict(self) -> bool:
@@ -184,6 +189,7 @@ QuestionKind = Literal[
     "choices",
     "owner",
     "team",
+    "upload",
     "attempt",
     "due date",
     "time",
@@ -192,6 +198,7 @@ QuestionKind = Literal[
     "no verdict",
     "other tests",
     "same files",
+    "no points",
     "correction",
     "gradebook",
     "zero",
@@ -203,6 +210,7 @@ PENDING_REASONS: Final[dict[QuestionKind, str]] = {
     "choices": "the work was written for other settings",
     "owner": "it is unclear whose work is whose",
     "team": "the team is in doubt",
+    "upload": "a newer upload may be missing",
     "attempt": "it is unclear which attempt counts",
     "due date": "the due date is in doubt",
     "time": "the time of the work is needed",
@@ -211,6 +219,7 @@ PENDING_REASONS: Final[dict[QuestionKind, str]] = {
     "no verdict": "some tests have no verdict",
     "other tests": "the rest of the class had other tests",
     "same files": "the same files got other points",
+    "no points": "nobody has any points",
     "correction": "a correction is in doubt",
     "gradebook": "its cell in the gradebook is in doubt",
     "zero": "the work may not be the real one",

@@ -168,8 +168,8 @@ class Journal:
         earlier = list(takewhile(lambda event: not isinstance(event, JournalFormat), events))
         format_ = next((event for event in events if isinstance(event, JournalFormat)), None)
         if format_ is None:
-            tested = {test.id for event in earlier for tests in _results_in(event).values() for test in tests}
-            format_ = journal_format.for_earlier_journal(self.course, self._hidden, filter(is_hidden, tested))
+            tested = (test for event in earlier for tests in _results_in(event).values() for test in tests)
+            format_ = journal_format.for_earlier_journal(self.course, self._hidden, self._places.hidden, tested)
             self._unwritten.append(format_)
         elif format_.number > journal_format.NUMBER:
             raise BadUsage(f"{self._file} is from a newer release. Update this installation")

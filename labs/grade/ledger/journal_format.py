@@ -7,6 +7,7 @@ from typing import Final
 import msgspec
 
 from labs.archives import unpacking
+from labs.catalogue.discovery import current_id
 from labs.course import Course
 from labs.course.version_hash import test_versions
 from labs.grade.ledger.grades import TestGrade
@@ -18,32 +19,39 @@ NUMBER: Final = 2
 class JournalFormat(msgspec.Struct, tag="format", tag_field="event", omit_defaults=True):
     """The lines from here on have this format. Earlier lines are from releases up to 0.9.0.
 
-    Those releases recorded one `hidden_digest` for all hidden tests of a run. The other fields say what that digest
-    and the version of each hidden test were at the upgrade, so that old and new results can be compared.
+    Those releases recorded no version for each test, and only one `hidden_digest` for all hidden tests of a run. The
+    other fields have these at the time of the upgrade, so that a later change of a test is noticed.
     """
 
     number: int
     hidden_digest: str = ""
-    hidden_versions: dict[str, str] = {}
-    """By the test's id without its folder."""
+    versions: dict[str, str] = {}
+    """By the `lasting_name` of each test."""
 
     def add_versions(self, tests: Iterable[TestGrade], digest: str) -> None:
-        """Give the hidden ones among these old results their version. Their run had this `hidden_digest`."""
+        """Give old results their version. Their run had this `hidden_digest`, or "" if that was not recorded."""
         for test in tests:
-            if test.hidden and digest:
-                known = self.hidden_versions if digest == self.hidden_digest else {}
-                test.version = known.get(Path(test.id).name, digest)
+            has_changed = test.hidden and digest not in ("", self.hidden_digest)
+            test.version = digest if has_changed else self.versions.get(test.lasting_name, "")
 
 
-def for_earlier_journal(course: Course, folder: str, tests: Iterable[str]) -> JournalFormat:
-    """Return the line that follows those of an earlier release, whose hidden `tests` are in `folder` today."""
-    if not folder:
-        return JournalFormat(NUMBER)
-    versions = test_versions(course, [f"{folder}/{Path(test).name}" for test in tests])
-    return JournalFormat(NUMBER, hidden_digest([Path(folder)]), {Path(test).name: versions[test] for test in versions})
+def for_earlier_journal(course: Course, hidden: str, recorded: str, tests: Iterable[TestGrade]) -> JournalFormat:
+    """Return the line that follows those of an earlier release, which has run these `tests`.
+
+    The hidden ones are in the folder `hidden` today, and that release saw them in the folder `recorded`.
+    """
+    ids = {}
+    for name, test in {test.lasting_name: test for test in tests}.items():
+        if found := f"{hidden}/{Path(test.id).name}" if test.hidden else current_id(course, test.id, test.suite):
+            ids[name] = found
+    versions = test_versions(course, ids.values())
+    digest = hidden_digest([Path(hidden)], recorded) if hidden else ""
+    return JournalFormat(NUMBER, digest, {name: versions[test] for name, test in ids.items()})
 
 
-def hidden_digest(folders: Iterable[Path]) -> str:
-    """Return a digest of the Python files in these folders, or "". On NFS, their times follow another clock."""
-    files = {folder / name: file for folder in folders for name, file in glob_files(folder, ["*.py"]).items()}
+def hidden_digest(folders: Iterable[Path], place: str = "") -> str:
+    """Return a digest of the Python files in these folders, or "". It depends on their `place`, if they have moved."""
+    files: dict[Path, Path] = {}
+    for folder in folders:
+        files |= {Path(place or folder, name): file for name, file in glob_files(folder, ["*.py"]).items()}
     return unpacking.checksum(files) if files else ""

@@ -17,8 +17,7 @@ def with_earlier_verdicts(new: WorkResults, earlier: WorkResults) -> WorkResults
     for test in new.tests:
         old = verdicts.get(test.id)
         if old and not test.has_verdict and _is_same_trial(old, earlier.digest, test, new.digest):
-            # If the old version is unknown, it must not pass for the one that the rest of the class has now.
-            test = replace(old, version=old.version or "unknown")
+            test = old
         tests.append(test)
     if tests != new.tests and all(test.ran for test in tests):
         return replace(new, outcome="graded", note=earlier.note if earlier.outcome == "graded" else "", tests=tests)
@@ -28,7 +27,7 @@ def with_earlier_verdicts(new: WorkResults, earlier: WorkResults) -> WorkResults
 def _is_same_trial(old: TestGrade, old_files: str, new: TestGrade, new_files: str) -> bool:
     """Whether two results are from the same files and, as far as that was recorded, the same version of the test."""
     files = old.setup.digest if old.setup else old_files  # a regrade of other tests may have had other files
-    return new_files.startswith(files) and old.version in ("", "unknown", new.version)
+    return new_files.startswith(files) and old.version in ("", new.version)
 
 
 def continued(old: WorkResults | None, new: WorkResults) -> WorkResults:

@@ -51,7 +51,7 @@ class ClassResults:
             )
             answers = [
                 Answer("to run today's version for all who had another one", "--only outdated"),
-                answer_for(grade.id, "if the difference does not matter", "--accept grade"),
+                answer_for(grade.id, "if the difference does not matter", "--accept results"),
             ]
             versions = [f"{test.version} {self._versions[test.id]}" for test in other]
             yield Question("other tests", text, answers, f"other tests {_checksum(versions)}")
@@ -65,7 +65,7 @@ class ClassResults:
             yield Question("same files", text, [answer], f"same files {best.id}")
         if self._has_no_points or not grade.max_points:
             text = "nobody has any points. Check that you have graded the right submissions and the right lab"
-            yield Question("zero", text, [answer_for(grade.id, "if so", "--accept zero")], "no points")
+            yield Question("no points", text, [answer_for(grade.id, "if so", "--accept results")], "no points")
 
 
 def _files(grade: Grade) -> str:
@@ -101,23 +101,18 @@ def without_verdict(grade: Grade) -> list[TestGrade]:
 
 def _about_verdicts(grade: Grade) -> Iterator[Question]:
     tests = without_verdict(grade)
-    accept = answer_for(grade.id, "to give no points for them", "--accept grade")
+    accept = answer_for(grade.id, "to give no points for them", "--accept results")
     if unclear := [test for test in tests if test.ran]:
         why = "the harness failed" if grade.harness_failed else "they were inconclusive"
         text = f"some tests have no verdict, because {why}"
         answers = [Answer("to run them again", "--only inconclusive"), accept]
-        yield Question("no verdict", text, answers, f"no verdict {_checksum(map(_name, unclear))}")
+        yield Question("no verdict", text, answers, f"no verdict {_checksum(test.lasting_name for test in unclear)}")
     if not_run := [test for test in tests if not test.ran]:
         text = f"{len(not_run)} of {pluralize(len(grade.tests), 'test')} did not run"
         if grade.outcome == "timed out":
             text += ", because the work reached the time limit, which --seconds raises"
         answers = [answer_for(grade.id, "to run the missing tests", "--only not-run"), accept]
-        yield Question("no verdict", text, answers, f"not run {_checksum(map(_name, not_run))}")
-
-
-def _name(test: TestGrade) -> str:
-    """Return a name that stays if the test moves to another file or folder."""
-    return f"{test.suite}::{test.id.rpartition('::')[2]}"
+        yield Question("no verdict", text, answers, f"not run {_checksum(test.lasting_name for test in not_run)}")
 
 
 def _checksum(words: Iterable[str]) -> str:

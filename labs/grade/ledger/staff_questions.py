@@ -109,8 +109,8 @@ def _about_newer_upload(ledger: Ledger, student: Student) -> Iterator[Question]:
             "the roster shows a newer upload, but the files are the same as before. "
             "If your download is older than the roster, grade a new one"
         )
-        answer = _answer("if the same files were uploaded again", student, "--accept grade")
-        yield _ask("attempt", f"newer upload {hints.relisted}", text, answer)
+        answer = _answer("if the same files were uploaded again", student, "--accept match")
+        yield _ask("upload", f"newer upload {hints.relisted}", text, answer)
 
 
 def _alternatives(ledger: Ledger, student: Student) -> list[int]:

@@ -75,7 +75,7 @@ def _about_team_name(work: Work) -> Iterator[Question]:
             "the team is called 0, which a spreadsheet also writes for an empty cell. If these students are no team, "
             "empty their cells in the roster, and repeat your lab grade"
         )
-        yield Question("team", text, [answer_for(work.id, "if they are a team", "--accept grade")], "team 0")
+        yield Question("team", text, [answer_for(work.id, "if they are a team", "--accept match")], "team 0")
 
 
 def _about_owner(work: Work) -> Question:
@@ -86,17 +86,18 @@ def _about_owner(work: Work) -> Question:
         label = "if the work that was graded counts"
     else:
         label = "if none of it counts, to give 0"
-    return Question("owner", text, [answer_for(work.id, label, "--accept grade")], f"owner {work.doubt}".strip())
+    return Question("owner", text, [answer_for(work.id, label, "--accept match")], f"owner {work.doubt}".strip())
 
 
 def _about_missing_work(ledger: Ledger, student: Student, now: float) -> Question:
-    # A 0 that staff have confirmed says nothing about an extension that they grant afterwards.
-    key = f"no work {deadlines.extension_text(student.extension, ledger.deadline) if ledger.deadline.due else ''}"
+    # A 0 that staff have confirmed says nothing about another due date, or about an extension that they grant later.
+    own_due = deadlines.extended_due_date(ledger.deadline, student.extension) if ledger.deadline.due else None
+    key = f"no work until {own_due}" if own_due else "no work"
     if due := _future_due_date(ledger, student, now):
         text = f"no work was found, but it is not due until {due}. Grade it when it has arrived"
-        return Question("not due", text, [], key.strip())
+        return Question("not due", text, [], key)
     answer = answer_for(student.work.id, "if they have handed in nothing, to give 0", "--accept zero")
-    return Question("no work", _NO_WORK, [answer], key.strip())
+    return Question("no work", _NO_WORK, [answer], key)
 
 
 def _future_due_date(ledger: Ledger, student: Student, now: float) -> str:

@@ -13,7 +13,6 @@ from labs.grade.intake import platforms
 from labs.grade.intake.gradebook_export import ExportPlan
 from labs.grade.intake.platforms.feedback_format import Address, FeedbackFormat, Recipient, Unreachable
 from labs.grade.intake.platforms.record import Platform
-from labs.grade.intake.student_entry import safe_name
 from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.grades import Grade
 from labs.grade.ledger.student import Student
@@ -21,6 +20,8 @@ from labs.grade.output import result_files
 from labs.grade.output.team_grade import team_grade
 from labs.support.files import remove_if_empty
 
+MAX_NAME_BYTES: Final = 200
+"""File systems allow 255, and a page needs some for its ending."""
 _NOT_EXPORTED: Final = "the page would state a grade that is not exported"
 _PARTNER_PENDING: Final = "a partner's grade is pending, and the team gets one page"
 _UNMATCHED: Final = "it is unclear whose work is whose"
@@ -60,7 +61,7 @@ def plan(ledger: Ledger, grades: Mapping[str, Grade], export: ExportPlan | None)
         recipients = [_recipient(ledger.students[grade.id], platform, export) for grade in present]
         addresses = platform.feedback.addresses(recipients, export.table if export else None)
     else:
-        addresses = _addresses_in_folder(present)
+        addresses = _addresses_in_folder(present, has_own_names=not platform.name)
     readers = defaultdict(list)
     for grade, address in zip(present, addresses, strict=True):
         if isinstance(address, Unreachable):
@@ -120,10 +121,10 @@ def _remove_other_pages(folder: Path, pages: Iterable[Path]) -> None:
     remove_if_empty(folder)
 
 
-def _addresses_in_folder(grades: list[Grade]) -> list[Address | Unreachable]:
+def _addresses_in_folder(grades: list[Grade], has_own_names: bool) -> list[Address | Unreachable]:
     """Give each student or team one page. It has the name of their folder or clone, so that a loop can push it there.
 
-    If that name could also mean somebody else, the page has the id of the first member instead.
+    If a platform has chosen that name, or it could also mean somebody else, the page has the first member's id instead.
     """
     first: dict[str, Grade] = {}
     firsts = [first.setdefault(grade.team, grade) if grade.team else grade for grade in grades]
@@ -134,13 +135,14 @@ def _addresses_in_folder(grades: list[Grade]) -> list[Address | Unreachable]:
     addresses: list[Address | Unreachable] = []
     for owner in firsts:
         name = _name_of_work(owner)
-        is_clear = len(owners[name.casefold()]) == 1
+        is_clear = has_own_names and len(owners[name.casefold()]) == 1
         addresses.append(Address(f"{name if is_clear else owner.folder}.html", is_shared=bool(owner.team)))
     return addresses
 
 
 def _name_of_work(grade: Grade) -> str:
-    return safe_name(unpacking.stem(Path(grade.source))) if grade.source else grade.folder
+    name = unpacking.stem(Path(grade.source)) if grade.source else ""
+    return name if name.isprintable() and 0 < len(name.encode()) <= MAX_NAME_BYTES else grade.folder
 
 
 def lines(feedback: FeedbackPlan, grades: Mapping[str, Grade]) -> Iterator[str]:
@@ -187,6 +189,8 @@ def _objection(address: Address, grades: list[Grade], export: ExportPlan | None)
         return _SAME_ADDRESS
     if any(grade.points is None for grade in grades):
         return _PARTNER_PENDING
+    if any(grade.questions for grade in grades):  # an earlier release has exported the grade nevertheless
+        return "a question is open"
     if len({grade.digest for grade in grades}) > 1:
         return "the members were graded for different work, and the team gets one page"
     if export and not any(grade.id in export.exported for grade in grades):

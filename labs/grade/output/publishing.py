@@ -153,7 +153,7 @@ def publish(
 def _ask_for_roster(commands: CommandBuilder, path: Path) -> Text:
     message = (
         f"There is no {result_files.IMPORT_FILE}, because the gradebook may have changed since the roster was saved. "
-        f"To import the final grades, export the roster again, and run: {commands.export(path)}"
+        f"To import the final grades, export the roster again as {display_path(path)}, and run: {commands.export(path)}"
     )
     return Text(printable_line(message), "yellow")
 
