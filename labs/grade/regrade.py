@@ -144,7 +144,7 @@ def regrade(request: RegradeOptions) -> int:
             request = replace(request, students=names.ids(request.students, request.teams), teams=())
         if request.hand_ins:
             choose_hand_in.show(journal.ledger, (old[name] for name in request.students or old))
-            return _unchanged(journal, request)
+            return _show_questions(journal, request)
         if request.gradebook:
             return _decide_typed_grades(journal, request)
         if request.accept:
@@ -182,8 +182,8 @@ def _preview(before: compute_grades.Ledger, after: compute_grades.Ledger, grades
     return EXIT_INCONCLUSIVE if has_doubts else EXIT_PASSED
 
 
-def _unchanged(journal: Journal, request: RegradeOptions) -> int:
-    """Print the open questions, at the end of a command that has changed nothing. Return the exit status."""
+def _show_questions(journal: Journal, request: RegradeOptions) -> int:
+    """Print the open questions, at the end of a command that only reads. Return the exit status."""
     ledger = journal.ledger
     grades = prepare(journal, ledger).grades
     has_doubts = show_decisions(make_console(), request.commands, ledger, ledger, grades)
@@ -379,7 +379,7 @@ def _reweight(journal: Journal, stored: JournalHeader, request: RegradeOptions) 
         raise BadUsage(f"there are no results for new tests, such as {min(added)}. Leave out --points to run them")
     if not points_scale.differ(stored, header):
         print(f"The points have not changed: {points_scale.describe_scale(stored)}")
-        return _unchanged(journal, request)
+        return _apply(journal, [], request, is_routine=False)
     print(
         f"The current scale has {points_scale.describe_scale(header)} (before: {points_scale.describe_scale(stored)})"
     )
@@ -479,7 +479,7 @@ def _run_again(journal: Journal, stored: JournalHeader, request: RegradeOptions,
         if compared:
             return _apply_and_run(journal, compared, request)
         print("nothing to grade again")
-        return _unchanged(journal, request)
+        return _apply(journal, [], request, is_routine=False)
     if wanted:
         show_held(saved, "No grade yet")
     results = _RegradeResults(request.course, journal.ledger, header, wanted, request.best, compared)

@@ -83,7 +83,7 @@ def test_a_missing_compiler_leaves_one_student_without_a_grade_until_it_is_insta
         write(f"class/{name}", build, "./server", C)
     points, said = grade("class", status=3)
     assert points == {"named": "", "inside": "", "wrong": "0"}
-    assert "No grade for named: it needs the program 'newcc'" in said
+    assert "No grade yet: named: it needs the program 'newcc'" in said
     for name in ("named", "inside"):
         results = Path(f"out/gradescope/{name}.json").read_text()
         assert "newcc" in json.loads(results)["output"]

@@ -166,7 +166,7 @@ def test_new_points_need_no_new_runs_and_the_lab_may_move(staff):
     done = lab("regrade", "grades", "--points", folder=staff)
     journal = Journal(inherited_course(), staff / "grades")
     grade = journal.grades["wrong"]
-    assert (grade.before, grade.points, grade.max_points, journal.runs) == (10, 30, 50, runs), done.stderr
+    assert (grade.before, grade.total, grade.max_points, journal.runs) == (10, 30, 50, runs), done.stderr
 
 
 def test_a_total_is_shared_exactly_among_the_remaining_tests(settings):

@@ -31,6 +31,14 @@ def answer(label, said):
     return re.search(f"{label}: lab (.*)", said)[1]
 
 
+@pytest.mark.parametrize("options", ["--only inconclusive", "--points"])
+def test_a_regrade_with_nothing_to_do_leaves_no_old_import(office, options):
+    make_class(ann=GOOD)
+    office.lab(GRADE)
+    assert imported()
+    assert ("export the roster again" in office.lab(f"regrade out {options}"), imported()) == (True, [])
+
+
 def test_missing_work_is_one_question_with_all_names(office):
     make_class(ann=GOOD, **dict.fromkeys(["bo", "cy", "di", "ed", "flo"]))
     said = office.lab(GRADE, 3)

@@ -292,4 +292,4 @@ def test_lab_grade_gives_no_grade_and_names_the_limit(tmp_path):
     words = ["grade", tmp_path / "class", "--lab", "viewservice", "--no-sandbox", "--out", tmp_path / "grades"]
     status, output = lab_under(resource.RLIMIT_NOFILE, 22, *words)
     assert status == 3, output
-    assert f"No grade for alice: {soft_limits.PREFIX}open files is too low: ulimit -n is 22" in output
+    assert f"No grade yet: alice: {soft_limits.PREFIX}open files is too low: ulimit -n is 22" in output

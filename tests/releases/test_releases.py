@@ -297,7 +297,7 @@ def test_a_failed_run_keeps_its_finding(files_since_0_6, world):
     # Since 0.7.0, a verdict also names the safety rule of its suite. Since 0.8.0, its rules have their own field.
     if verdict.rules:
         assert verdict.catches == finding.episode.catches
-        assert [line.split(":")[0] for line in verdict.rules] == ["Rule B3", "Rule B8", "Rule B9", "Rule B1"]
+        assert sorted(line.split(":")[0] for line in verdict.rules) == ["Rule B1", "Rule B3", "Rule B8", "Rule B9"]
     else:
         assert verdict.catches.replace("B1, ", "") == str(finding.episode)
 

@@ -1,11 +1,13 @@
 """Points are a sum, unless an essential test fails."""
 
 import json
+from pathlib import Path
 
 import pytest
 
 from labs.cluster.grading import GradingInfo
 from labs.grade.ledger import grades
+from labs.grade.ledger.suggested_commands import CommandBuilder
 from labs.grade.output import class_page, github_actions, student_page
 from labs.scoring.points import cap_explanations, max_points, total
 from labs.scoring.results import Attempt, Failure, result_with_status
@@ -80,7 +82,7 @@ def test_staff_can_give_points_back():
 
 def test_the_pages_show_who_fails_an_essential_test():
     both = [grade_with("one-copy", "failed"), grade_with("three-copies", "passed")]
-    page = class_page.page(grades.ClassResult(1, "lab2", 4, 30, "all", [], both), "students")
+    page = class_page.page(grades.ClassResult(1, "lab2", 4, 30, "all", [], both), [], CommandBuilder(Path("grades")))
     section = page.partition("Submissions that fail an essential test")[2].partition("<h2>")[0]
     assert "one-copy" in section
     assert "three-copies" not in section

@@ -88,7 +88,7 @@ def _why_not_tested(grade: Grade) -> str:
     if grade.outcome == "not tested":
         return "some tests are still to run"
     if grade.note.startswith(soft_limits.PREFIX):
-        return f"{grade.note.rstrip('.')}. Raise that limit, which lab doctor shows, too"
+        return grade.note.rstrip(".")  # it says what to do
     return f"{grade.note.rstrip('.')}. Install what is missing, or correct the submission"
 
 
