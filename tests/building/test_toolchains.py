@@ -85,9 +85,9 @@ def test_a_missing_compiler_leaves_one_student_without_a_grade_until_it_is_insta
     assert points == {"named": "", "inside": "", "wrong": "0"}
     assert "No grade yet: named: it needs the program 'newcc'" in said
     for name in ("named", "inside"):
-        results = Path(f"out/gradescope/{name}.json").read_text()
-        assert "newcc" in json.loads(results)["output"]
-        assert "busy" not in results
+        page = Path(f"out/students/{name}.html").read_text()
+        assert "newcc" in page
+        assert "busy" not in page
     (write("sdk", "", "", {"bin/newcc": '#!/bin/sh\nexec cc "$@"'}) / "bin/newcc").chmod(0o755)
     path = f"{Path('sdk/bin').absolute()}:{os.environ['PATH']}"
     assert grade("class", PATH=path)[0] == {"named": "2", "inside": "2", "wrong": "0"}
