@@ -12,12 +12,15 @@ from tests.commands import LIMIT
 
 CODE = re.compile(r"(?ms)^ *```(\w*)[^\n]*\n(.*?)^ *```$|`([^`]+)`")
 """Matches code in Markdown. The groups are the language and the text of a block, and inline code."""
-PROGRAMS = """./lab lab .ci/run apt-get brew cargo cat cd chmod cp curl docker git go grep kill ln mkdir mv mypy
-node nohup od perl pip pipx pytest python python3 rm sed sh bash sleep ssh sudo sysctl tail tar touch ulimit uv
+PROGRAMS = """./lab lab .ci/run apt-get brew cargo cat cd chmod cp curl docker find git go grep kill ln mkdir mv mypy
+node nohup od openssl perl pip pipx pytest python python3 rm sed sh bash sleep ssh sudo sysctl tail tar touch ulimit uv
 xargs .venv/bin/dask .venv/bin/mypy .venv/bin/pip .venv/bin/pytest .venv/bin/python .venv/bin/ruff
 checker/bin/pip checker/bin/copydetect"""
 """The programs that our commands may call. Inline code that begins with one of them is a command."""
-FILES = ("commands.txt", "mirror/manifest.toml", "net/vs/vs", "net/pb-1/pb-1", "net/pb-2/pb-2", "net/ck/ck")
+FILES = (
+    *("commands.txt", "home/.config/dask/lab.yaml", "mirror/manifest.toml"),
+    *("net/vs/vs", "net/pb-1/pb-1", "net/pb-2/pb-2", "net/ck/ck"),
+)
 """The files that documented commands redirect or wait for."""
 
 AS_WRITTEN = "bash --norc --noprofile -f +B"

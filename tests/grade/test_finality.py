@@ -39,6 +39,14 @@ def test_a_regrade_with_nothing_to_do_leaves_no_old_import(office, options):
     assert ("export the roster again" in office.lab(f"regrade out {options}"), imported()) == (True, [])
 
 
+def test_accepted_results_are_asked_about_again_after_staff_have_corrected_the_files(office):
+    make_class(ann=Code([], 1, is_slow=False), bo=GOOD)
+    office.lab(answer("to give no points for them", office.lab(GRADE, 3)))
+    office.lab("regrade out --student ann")
+    Path("out/submissions/ann/lab1_pbservice/roles.py").write_text(json.dumps([Code([2], 1, is_slow=False), ""]))
+    assert "3 of 4 tests did not run" in office.lab("regrade out --student ann", 3)
+
+
 def test_missing_work_is_one_question_with_all_names(office):
     make_class(ann=GOOD, **dict.fromkeys(["bo", "cy", "di", "ed", "flo"]))
     said = office.lab(GRADE, 3)

@@ -220,9 +220,12 @@ def _counts(line, event, calls):
     for dst in line.dst:
         ids = [number for number in line.calls if calls[number][0].dst == dst]
         equal = [call for call in sent if (call[0].dst, call[0].body) == (dst, event.body)]
-        series = [call for call in equal if min(ids) <= call[0].id <= max(ids)]
-        same = [call for call in series if _result(call) == _result(series[0])]
-        assert all(call in same or _result(call)[1] & {"lose request", "lose reply"} for call in series), line
+        first, last = min(ids), max(ids)
+        series = [call for call in equal if first <= call[0].id <= last]
+        result = _result(series[0])
+        same = [call for call in series if _result(call) == result]
+        others = [call for call in series if _result(call) != result]
+        assert all(_result(call)[1] & {"lose request", "lose reply"} for call in others), line
         counts.append(len(same))
         ends.append(same[-1][0].t)
     assert min(counts) == int(claim[2]), line

@@ -116,6 +116,7 @@ JournalNote = (
     | GradingPaths
 )
 JournalEvent = Fact | JournalNote
+_DECODER: Final = msgspec.json.Decoder(JournalEvent)
 
 
 class Journal:
@@ -387,7 +388,7 @@ def _events(file: Path) -> list[JournalEvent]:
     """Return the complete lines of a journal, or [] if there is none. Raises `BadUsage`."""
     try:
         lines = jsonlines.read(file, msgspec.Raw) if file.is_file() else []
-        events: list[JournalEvent] = [msgspec.json.decode(line, type=JournalEvent) for line in lines]
+        events: list[JournalEvent] = [*map(_DECODER.decode, lines)]
     except msgspec.MsgspecError as error:
         raise BadUsage(f"{file} is not a journal that this version can read: {error}") from None
     first = next((event for event in events if isinstance(event, Fact)), None)

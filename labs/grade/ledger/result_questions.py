@@ -106,13 +106,18 @@ def _about_verdicts(grade: Grade) -> Iterator[Question]:
         why = "the harness failed" if grade.harness_failed else "they were inconclusive"
         text = f"some tests have no verdict, because {why}"
         answers = [Answer("to run them again", "--only inconclusive"), accept]
-        yield Question("no verdict", text, answers, f"no verdict {_checksum(test.lasting_name for test in unclear)}")
+        yield Question("no verdict", text, answers, f"no verdict {_of_files(grade, unclear)}")
     if not_run := [test for test in tests if not test.ran]:
         text = f"{len(not_run)} of {pluralize(len(grade.tests), 'test')} did not run"
         if grade.outcome == "timed out":
             text += ", because the work reached the time limit, which --seconds raises"
         answers = [answer_for(grade.id, "to run the missing tests", "--only not-run"), accept]
-        yield Question("no verdict", text, answers, f"not run {_checksum(test.lasting_name for test in not_run)}")
+        yield Question("no verdict", text, answers, f"not run {_of_files(grade, not_run)}")
+
+
+def _of_files(grade: Grade, tests: Iterable[TestGrade]) -> str:
+    """Return a checksum, so that an answer holds only for these tests, and until staff correct the files."""
+    return _checksum([_files(grade), *(test.lasting_name for test in tests)])
 
 
 def _checksum(words: Iterable[str]) -> str:
