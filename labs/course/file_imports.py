@@ -8,7 +8,7 @@ from importlib import import_module
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from importlib.util import module_from_spec
 from pathlib import Path
-from types import ModuleType
+from types import CodeType, ModuleType
 
 from labs.course import assertion_rewriting, helper_imports
 
@@ -24,12 +24,16 @@ def load_tests(file: Path) -> ModuleType:
     helper_imports.FINDER.allow_beside(file)
     module = _empty_module(f"graded_{next(_numbers)}_{file.stem}", file)
     vars(module)[assertion_rewriting.EXPLAIN_NAME] = assertion_rewriting.explain
-    source = file.read_bytes()
-    program = assertion_rewriting.rewrite(ast.parse(source, file)) if b"assert" in source else source
-    code = compile(program, file, "exec")
+    code = compile_tests(file.read_bytes(), file)
     sys.modules[module.__name__] = module
     exec(code, vars(module))
     return module
+
+
+def compile_tests(source: bytes, file: Path) -> CodeType:
+    """Compile a file of tests, with assertions that explain themselves."""
+    program = assertion_rewriting.rewrite(ast.parse(source, file)) if b"assert" in source else source
+    return compile(program, file, "exec")
 
 
 @cache

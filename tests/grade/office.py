@@ -15,6 +15,7 @@ from unittest.mock import Mock, patch
 
 from msgspec.structs import replace
 
+from common import platforms
 from labs import cli
 from labs.course import read_course
 from labs.course.choices import CHOICES_FILE
@@ -25,7 +26,7 @@ from labs.grade.ledger.journal import Journal
 from labs.grade.running import copy_submissions, grader, local
 from labs.grade.running.job import GradingResult
 from labs.scoring.results import Attempt
-from labs.support import paths
+from labs.support import disk_space, paths
 from tests.grade import laws
 
 FILE = "tests/graded/lab1/test_viewservice.py"
@@ -119,6 +120,8 @@ class Office:
             (regrade, "catalogue", lambda *given: [test for test in self.catalogue() if given[-1] in test.test]),
             (paths, "command", lambda: "lab"),
             (local, "POLL_INTERVAL", 0),
+            (platforms, "sync", lambda _: None),  # no machine crashes here, and no disk is full
+            (disk_space, "why_full", lambda _: None),
             *((module, "run_with_limits", in_this_process) for module in READERS),
         ):
             self.stack.enter_context(patch.object(module, name, value))

@@ -181,12 +181,15 @@ def test_hostile_submissions_gain_nothing(new_folder: Callable[[], Path]) -> Non
 
 def test_results_need_a_folder_that_others_cannot_write_to(new_folder: Callable[[], Path]) -> None:
     folder = new_folder()
-    make_submission(folder / "submissions")
-    (folder / "out").mkdir()
-    for path, mode in ((folder, 0o755), (folder / "out", 0o777)):
+    submission, out = make_submission(folder / "submissions"), folder / "out"
+    out.mkdir()
+    for path, mode in ((folder.parent, 0o755), (folder, 0o755), (out, 0o777)):
         path.chmod(mode)
-    came = grade_in(BAREST, folder, "--lab", "viewservice", "-k", QUICK)
-    assert (came.exit_status, "Every user can write to" in came.said) == (2, True), came.said
+    words = ("test", "viewservice", "-k", QUICK, "--sandbox", "--submission", submission, "--out", out)
+    done = python("-m", "tests.sandbox.places", BAREST, folder, *LAB, *words, PYTHONPATH=str(ROOT))
+    assert (done.returncode, "Every user can write to" in done.stderr) == (2, True), done.stdout + done.stderr
+    came = grade_in(BAREST, folder, "--lab", "viewservice", "-k", QUICK)  # a grading folder is closed instead
+    assert (came.exit_status, out.stat().st_mode & 0o777) == (0, 0o770), came.said
 
 
 def test_a_late_submission_cannot_read_those_that_are_graded_already(new_folder: Callable[[], Path]) -> None:
