@@ -116,7 +116,6 @@ JournalNote = (
     | GradingPaths
 )
 JournalEvent = Fact | JournalNote
-_DECODER: Final = msgspec.json.Decoder(JournalEvent)
 
 
 class Journal:
@@ -387,8 +386,7 @@ def _damaged(file: Path, why: str) -> BadUsage:
 def _events(file: Path) -> list[JournalEvent]:
     """Return the complete lines of a journal, or [] if there is none. Raises `BadUsage`."""
     try:
-        lines = jsonlines.read(file, msgspec.Raw) if file.is_file() else []
-        events: list[JournalEvent] = [*map(_DECODER.decode, lines)]
+        events: list[JournalEvent] = jsonlines.read(file, JournalEvent) if file.is_file() else []  # type: ignore[arg-type]
     except msgspec.MsgspecError as error:
         raise BadUsage(f"{file} is not a journal that this version can read: {error}") from None
     first = next((event for event in events if isinstance(event, Fact)), None)
