@@ -13,9 +13,8 @@ import inspect
 import os
 import signal
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import closing, suppress
 from functools import partial
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -29,7 +28,7 @@ from labs.simulation import worker_pool
 from labs.support.explanation_errors import STRICT_VARIABLE
 from tests import commands
 from tests.editing import edit as edit
-from tests.forked_workers import ForkedWorker
+from tests.forked_workers import ForkServer
 from tests.programs import need
 from tests.simulating import run
 
@@ -145,10 +144,24 @@ def effort(pytestconfig: pytest.Config) -> int:
     return 1 if pytestconfig.getoption("quick") else 3
 
 
+@pytest.fixture(scope="session")
+def _fork_server() -> Iterator[ForkServer]:
+    with closing(ForkServer()) as server:
+        yield server
+
+
+@pytest.fixture(autouse=True)
+def _forked_workers(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Start the simulation's workers quickly. Graded tests run as they do for students."""
+    with pytest.MonkeyPatch.context() as patch:
+        if "new_workers" not in request.fixturenames and not grading_info_of(request.function):
+            patch.setattr(worker_pool, "subprocess", request.getfixturevalue("_fork_server"))
+        yield
+
+
 @pytest.fixture
-def forked_workers(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Start the simulation's workers quickly. This is for tests of solutions, and not for those of the workers."""
-    monkeypatch.setattr(worker_pool, "subprocess", SimpleNamespace(Popen=ForkedWorker, PIPE=None))
+def new_workers() -> None:
+    """Let each worker of the simulation be a new Python, and a child of this process."""
 
 
 @pytest.fixture

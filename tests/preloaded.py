@@ -10,13 +10,13 @@ import re
 import signal
 import sys
 import time
-from functools import cache
 from importlib import import_module
 from pathlib import Path
+from runpy import run_path
 
 from labs import cli
 from labs.__main__ import main
-from labs.course import file_imports
+from labs.simulation import worker_pool
 from labs.support import html, paths
 
 MODULES = "debugger.auto_shrink report.show_command screen.search_command"
@@ -72,9 +72,9 @@ if __name__ == "__main__":
         import_module(name)
     for template in html.HARNESS_FOLDER.rglob("*.html"):  # each failed run and each grading writes some pages
         html._environment().get_template(str(template.relative_to(html.HARNESS_FOLDER)))
-    file_imports.compile_tests = cache(file_imports.compile_tests)  # `lab test` imports all tests of its lab
-    for file in paths.root().glob("tests/graded/lab?/test_*.py"):
-        file_imports.compile_tests(file.read_bytes(), file)
+    forked_workers = run_path(str(Path(__file__).with_name("forked_workers.py")))  # a handout has other `tests`
+    forked_workers["precompile_graded_tests"]()  # `lab test` imports all tests of its lab
+    worker_pool.subprocess = forked_workers["ForkServer"]()
     gc.freeze()
     while line := sys.stdin.buffer.readline():
         seconds, until, *command, streams = json.loads(line)

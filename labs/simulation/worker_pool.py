@@ -207,6 +207,11 @@ class NoAnswer(Exception):
     """A child process has ended, or has been silent for too long. The message says which."""
 
 
+def child_environment() -> dict[str, str]:
+    """Return the environment of a `ChildProcess`."""
+    return for_servers() | {"PYTHONHASHSEED": "0", "PYTHONPATH": python_path()}
+
+
 class ChildProcess:
     """A child process that reads and writes lines. It is started when it is first needed."""
 
@@ -291,14 +296,13 @@ class ChildProcess:
         if self._process is not None and self._process.poll() is None:
             return
         self.stop()
-        environment = for_servers() | {"PYTHONHASHSEED": "0", "PYTHONPATH": python_path()}
         self._errors = tempfile.TemporaryFile()  # noqa: SIM115  # `stop` closes it
         self._process = subprocess.Popen(
             [sys.executable, "-P", "-m", self.module],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=self._errors,
-            env=environment,
+            env=child_environment(),
             bufsize=0,
         )
 

@@ -10,7 +10,7 @@ from labs.runner.options import TestOptions as Options
 from tests.solutions.unseen import package_of
 from tests.stages.solutions import course_of
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("forked_workers")]
+pytestmark = pytest.mark.slow
 
 IGNORES_RESTARTS = "restarted = self.heard[primary].viewnum == 0", "restarted = False"
 RECRUITS_NO_SECOND_BACKUP = "if successor != backup:", "if successor != backup and (backup or self.view.viewnum == 1):"

@@ -14,8 +14,6 @@ from tests.solutions.each_freedom import FREEDOMS
 from tests.solutions.learned_mistakes.lab2 import STOPS_AT_OWN_DONE
 from tests.solutions.unseen import package_of
 
-pytestmark = pytest.mark.usefixtures("forked_workers")
-
 COURSE = inherited_course()
 OPTIONS = Options(course=COURSE, world="sim")
 STOPS_AT_ANY_DONE = Edit(

@@ -10,7 +10,7 @@ from labs.testing import Edit, Mistake
 from tests.solutions.test_freedoms import course_named
 from tests.solutions.unseen import package_of
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("forked_workers")]
+pytestmark = pytest.mark.slow
 
 MASTER_CORE = "shardmaster/core.py"
 MASTER = "shardmaster/server.py"

@@ -21,7 +21,7 @@ from labs.simulation.sim_cluster import SimCluster
 from labs.traces.history import History
 
 HERE = Path(__file__).parent
-pytestmark = [pytest.mark.simulated("echo_lab"), pytest.mark.usefixtures("forked_workers")]
+pytestmark = pytest.mark.simulated("echo_lab")
 ECHO = Suite("counter", "counter", "echo_lab", "Echoes", Path())  # the runner orders only suites of its course
 
 

@@ -14,6 +14,8 @@ from labs.cluster.outcome import Outcome
 from labs.simulation.job import SimJob
 from labs.simulation.worker_pool import SimWorker
 
+pytestmark = pytest.mark.usefixtures("new_workers")
+
 HERE = Path(__file__).parent
 
 

@@ -11,8 +11,6 @@ from labs.runner.sim_jobs import job_for
 from labs.simulation.worker_pool import SimWorker
 from tests.stages.solutions import EDITIONS, course_of, write_solution
 
-pytestmark = pytest.mark.usefixtures("forked_workers")
-
 
 def failed_tests(course, target, folder):
     """Yield the tests that the solution in `folder` fails, in the order in which a student sees them."""

@@ -55,7 +55,6 @@ def objection(course, lab, item, section, folder):
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("forked_workers")
 @pytest.mark.parametrize("lab", LABS)
 def test_no_mistake_is_noticed_later_than_its_rule_is_stated(lab, tmp_path):
     course = course_of()

@@ -9,8 +9,6 @@ from labs.course import ENVIRONMENT_VARIABLE
 from tests.commands import lab as run_lab
 from tests.stages.solutions import HERE, course_of, failures_in, write_solution
 
-pytestmark = pytest.mark.usefixtures("forked_workers")
-
 STAGES = [(lab.name, number) for lab in course_of().main_labs for number in range(1, len(lab.stages) + 1)]
 
 
