@@ -33,6 +33,11 @@ function mktemp { echo net; }
 function home/lab/bin/pip { record pip "$@"; }
 """
 """A record has no line break, at which bash would flush it. So the records of a pipeline cannot get mixed."""
+_ENTER_LOOPS = """function find { record find "$@"; [[ $1 != grades/* ]] || echo "$1/ann.html"; }
+function basename { echo ann; }
+function test { record test "$@"; }
+"""
+"""With these stubs, the loop over the students' pages runs its whole body."""
 _NEXT = "\nprintf '\\001'\n"
 _CALL = re.compile("\x02(.*?)\x03", re.DOTALL)
 _REMARK = re.compile(r"\S  +[^\s\\]")
@@ -51,7 +56,7 @@ def paste(shell, commands):
     name, *options = shell.split()
     programs.need(name)
     stubs = "".join(f'function {each} {{ record {each} "$@"; }}\n' for each in PROGRAMS.split())
-    typed = _NEXT.join([_SET_UP + stubs, *map(_in_foreground, commands), ""])
+    typed = _NEXT.join([_SET_UP + stubs + _ENTER_LOOPS, *map(_in_foreground, commands), ""])
     with TemporaryDirectory() as folder:
         for file in FILES:
             Path(folder, file).parent.mkdir(parents=True, exist_ok=True)

@@ -71,6 +71,7 @@ def test_the_examples_in_the_help_can_be_pasted(monkeypatch):
         "```sh\n./lab doctor # it's quick\n```",
         "```sh\noptions='-x -v'\n./lab test $options\n```",
         "```sh\nput a 1\n```",
+        "```sh\nfind grades/feedback | while read -r page; do\n test -d x || continue\n cp [a] x\ndone\n```",
         "```console\n$ pip install .[grading]\n```",
         "```text\nmore    ./lab show   or   ./lab debug\n```",
         "`./lab test -k test_basic[1]`",

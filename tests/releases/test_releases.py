@@ -286,8 +286,9 @@ def test_the_name_of_an_episode_keeps_its_meaning(newer_files):
 
 
 @pytest.mark.parametrize("world", ["sim", "process"])
-def test_a_failed_run_keeps_its_finding(files_since_0_6, world):
-    run = files_since_0_6 / "episodes" / world
+@pytest.mark.parametrize("release", SINCE_0_6)
+def test_a_failed_run_keeps_its_finding(release, world, tmp_path):
+    run = unpack(release, tmp_path) / "episodes" / world
     finding = read_attempts(run / "attempts.jsonl")[0].failure.finding
     _, last = events.header_and_last_event(min(run.rglob("trace.jsonl")))
     verdict = msgspec.convert(last.body, events.RunVerdict)
@@ -297,7 +298,8 @@ def test_a_failed_run_keeps_its_finding(files_since_0_6, world):
     # Since 0.7.0, a verdict also names the safety rule of its suite. Since 0.8.0, its rules have their own field.
     if verdict.rules:
         assert verdict.catches == finding.episode.catches
-        assert sorted(line.split(":")[0] for line in verdict.rules) == ["Rule B1", "Rule B3", "Rule B8", "Rule B9"]
+        saved_order = (3, 8, 9, 1) if release == "26b0977f3" else (1, 3, 8, 9)
+        assert [line.split(":")[0] for line in verdict.rules] == [f"Rule B{number}" for number in saved_order]
     else:
         assert verdict.catches.replace("B1, ", "") == str(finding.episode)
 
