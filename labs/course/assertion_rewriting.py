@@ -6,7 +6,7 @@ that rewrites a single file. Graded tests also run without pytest: in the simula
 """
 
 import ast
-from typing import Final
+from typing import Any, Final
 
 from labs.support.text import shown_part
 
@@ -17,7 +17,7 @@ EXPLAIN_NAME: Final = "@explain"
 def rewrite(tree: ast.Module) -> ast.Module:
     """Return a module whose assertions note their operands, and pass them to `explain` if they fail."""
     rewritten: ast.Module = _AssertionRewriter().visit(tree)
-    return ast.fix_missing_locations(rewritten)
+    return rewritten
 
 
 def explain(template: str, sources: list[str], values: dict[int, object], message: object = "") -> AssertionError:
@@ -34,6 +34,9 @@ def explain(template: str, sources: list[str], values: dict[int, object], messag
 
 
 class _AssertionRewriter(ast.NodeTransformer):
+    def visit(self, node: ast.AST) -> Any:
+        return node if isinstance(node, ast.expr) else super().visit(node)  # most nodes are inside of expressions
+
     def visit_Assert(self, node: ast.Assert) -> list[ast.stmt]:
         sources: list[str] = []
         test, template = _noting(node.test, sources)
@@ -50,7 +53,7 @@ class _AssertionRewriter(ast.NodeTransformer):
             ast.If(ast.UnaryOp(ast.Not(), test), [failure], []),
             ast.Delete([_values(ast.Del())]),  # free the values, since a test may measure memory
         ]
-        return [ast.copy_location(statement, node) for statement in statements]
+        return [ast.fix_missing_locations(ast.copy_location(statement, node)) for statement in statements]
 
 
 def _values(context: ast.expr_context) -> ast.Name:
