@@ -304,7 +304,7 @@ def _base(lab: GoLab, folder: Path) -> Path | None:
     """Return the folder of the submission that contains the lab's packages, or None if there is none."""
     bases = [Path(), Path("src")] if _is_file(folder, _GO_MOD) else [Path("src")]
     for base in bases:
-        if any(_go_files(folder, base / role.stem) for role in _roles(lab)):
+        if os.path.isdir(folder / base) and any(_go_files(folder, base / role.stem) for role in _roles(lab)):
             return base
     return None
 

@@ -6,6 +6,7 @@ import json
 import os
 import re
 import shlex
+import shutil
 import tempfile
 import time
 from contextlib import ExitStack, chdir, redirect_stdout
@@ -36,6 +37,8 @@ LONG = 5000.0
 """The first call gives this time limit, which slow work needs."""
 READERS = (copy_submissions, find_submissions, downloads)
 """The modules that fork to read a submission. Forking a whole pytest for each file would be slow."""
+IN_MEMORY = "/dev/shm" if os.path.isdir("/dev/shm") and shutil.disk_usage("/dev/shm").free > 2**31 else None
+"""Where the folders are. On a disk, these tests spend half of their time on deleting small files."""
 
 
 class Code(NamedTuple):
@@ -113,7 +116,7 @@ class Office:
         super().__init__()
         self.all_laws = all_laws
         self.stack = ExitStack()
-        self.stack.enter_context(chdir(self.stack.enter_context(tempfile.TemporaryDirectory())))
+        self.stack.enter_context(chdir(self.stack.enter_context(tempfile.TemporaryDirectory(dir=IN_MEMORY))))
         for module, name, value in (
             (grader, "RunningJob", self.run_job),
             (points_scale, "catalogue", lambda *_: self.catalogue()),

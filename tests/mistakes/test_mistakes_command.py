@@ -205,6 +205,7 @@ def test_a_broken_table_is_reported_before_anything_is_measured(tmp_path: Path, 
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_real_processes_and_all_tests(tmp_path: Path) -> None:
     words = ["--tables", tables(tmp_path, "GOOD"), "--world", "both", "--seeds", "3", "--all-tests"]
     status, said, found = measure(tmp_path, *words)

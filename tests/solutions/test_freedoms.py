@@ -82,11 +82,13 @@ def test_dropping_one_rule_is_enough(name, rule, tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_without_rule_a14_an_idle_server_of_a_group_may_fall_behind(tmp_path):
     check_alone("lab3", freedom_named("an idle server of a group does not catch up"), tmp_path)
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_lab_3_accepts_a_lab_2_that_makes_no_agreements_while_it_is_idle(tmp_path):
     freedom = freedom_named("an idle replica asks for decided values")
     check_below_lab_3(freedom, strictest_course("lab2", freedom, tmp_path), tmp_path / "solution")
