@@ -1,7 +1,8 @@
 """Fork the simulation's workers from one process that has imported the harness.
 
 The tests start thousands of workers. A new Python would spend a third of a second on the same imports each time, which
-is often more than the runs take. A test that looks at a worker's process takes the fixture `new_workers` instead.
+is often more than the runs take. A test that looks at a worker's process takes the fixture `new_workers`. That has no
+effect on the commands of `lab()`, so such a test starts them with `python()`.
 
 As a script, this is the fork server. Its standard input is a socket. For each worker, it gets one byte there, with the
 three standard streams and a control socket. That socket carries the order, and then the exit status. When the other
@@ -23,7 +24,7 @@ from functools import cache
 from importlib import import_module
 from subprocess import DEVNULL, PIPE
 
-from labs.course import built_in_labs, file_imports
+from labs.course import file_imports
 from labs.simulation import worker_pool
 from labs.support import paths
 
@@ -125,7 +126,6 @@ def _supervise(*streams, control):
 def _serve():
     for module in ("simulation.worker", "testing", "layout"):
         import_module(f"labs.{module}")
-    built_in_labs()
     precompile_graded_tests()
     gc.freeze()
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # nobody waits for the supervisors

@@ -15,6 +15,8 @@ from labs.simulation.job import SimJob
 from labs.simulation.worker_pool import SimWorker
 from labs.traces.variable_text import full_text
 
+pytestmark = pytest.mark.usefixtures("new_workers")
+
 HERE: Final = Path(__file__).parent
 ECHO: Final = HERE.parent / "simulation"
 

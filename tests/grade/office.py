@@ -38,7 +38,7 @@ LONG = 5000.0
 READERS = (copy_submissions, find_submissions, downloads)
 """The modules that fork to read a submission. Forking a whole pytest for each file would be slow."""
 IN_MEMORY = "/dev/shm" if os.path.isdir("/dev/shm") and shutil.disk_usage("/dev/shm").free > 2**31 else None
-"""Where the folders are. On a disk, these tests spend half of their time on deleting small files."""
+"""Where the folders are. These tests write and delete many small files, and would wait for a disk."""
 
 
 class Code(NamedTuple):
