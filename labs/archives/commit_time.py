@@ -4,10 +4,13 @@ A repository is not trusted: its settings can make git run programs, or read oth
 its references and objects.
 """
 
+import hashlib
+import io
 import os
 import re
 import tempfile
-from collections.abc import Collection
+from collections.abc import Callable, Collection, Iterator
+from contextlib import contextmanager
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
@@ -16,6 +19,7 @@ from labs.archives import unpacking
 from labs.archives.limited_process import SubmissionRefused
 from labs.archives.whole_handout import WORK_FOLDER
 from labs.course.submission import CONFIG_FILE
+from labs.support.files import EXCLUDED_PATHS
 from labs.support.text import printable_line, truncate_middle
 from labs.update import git
 
@@ -29,33 +33,60 @@ _SKIPPED_PATHS: Final = re.compile(
 
 
 def last_commit_time(
-    source: Path, only: tuple[str, ...], trusted: Path | None, files: Collection[Path], others: Collection[Path]
+    source: Path,
+    only: tuple[str, ...],
+    trusted: Path | None,
+    find_files: Callable[[], tuple[Collection[Path], Collection[Path]]],
 ) -> str:
-    """Return the time of the last commit that has changed `files`, in ISO format, or "". Raises `SubmissionRefused`.
+    """Return the time of the last commit to the graded labs, in ISO format, or "". Raises `SubmissionRefused`.
 
-    `files` are the sources of the graded labs, and `others` the submission's other files, as paths in `source`.
-    `unpacking.unpack` explains the other arguments. If no commit has changed the files, the last commit of all
-    counts. Of several repositories, the latest time counts.
+    `find_files` returns the sources of these labs and the submission's other files, as paths in `source`. That is slow,
+    so it is called only if there are commits. `unpacking.unpack` explains the other arguments. If no commit has changed
+    the sources, the last commit of all counts. Of several repositories, the latest time counts.
     """
-    trusted = trusted or source.parent
-    if not only and (clone := _clone_around(source, trusted)):
-        inner = os.path.relpath(source, clone)
-        files, others = [inner / file for file in files], [inner / file for file in others]
-        source = clone
-    with (
-        tempfile.TemporaryDirectory(prefix="lab-commit-") as folder,
-        unpacking.open_safely(source, source if only else trusted) as opened,
-    ):
+    with tempfile.TemporaryDirectory(prefix="lab-commit-") as folder, _opened(source, only, trusted) as (opened, inner):
         copies = _RepositoryCopier(Path(folder))
         copies.add(opened, only, unpacking.MAX_ARCHIVE_DEPTH, Path())
-        times = [
-            _time(copy, _last_change(copy, _below(top, files), _below(top, others)))
-            for top, copy in copies.repositories.items()
-            if _has_commits(copy)
-        ]
-    if copies.has_pointer and not times:
+        if repositories := {top: copy for top, copy in copies.repositories.items() if _has_commits(copy)}:
+            files, others = ([inner / file for file in each] for each in find_files())
+            return max(
+                _time(copy, _last_change(copy, _below(top, files), _below(top, others)))
+                for top, copy in repositories.items()
+            )
+    if copies.has_pointer:
         raise SubmissionRefused(".git is only a file that names another folder")
-    return max(times, default="")
+    return ""
+
+
+def checksum(source: Path, only: tuple[str, ...], trusted: Path | None) -> str:
+    """Return a hash of all that `unpacking.unpack` and `last_commit_time` read. Raises `SubmissionRefused`."""
+    sha256 = hashlib.sha256()
+    bytes_left = 2 * unpacking.MAX_UNPACKED_BYTES  # each of the two has this limit
+    with _opened(source, only, trusted) as (opened, inner):
+        sha256.update(os.fsencode(inner))
+        for item in unpacking.entries(opened, only, _SKIPPED_PATHS):
+            is_read = not EXCLUDED_PATHS.search(item.name) or _NEEDED_GIT_FILES.fullmatch(item.name)
+            data = _read(item, bytes_left + 1) if is_read and item.is_regular_file else b""
+            if (bytes_left := bytes_left - len(data)) < 0:
+                raise SubmissionRefused("it is too large for a checksum")
+            if is_read or item.name.rpartition("/")[2] == ".git":
+                sha256.update(ascii((item.name, item.mode, len(data))).encode())
+                sha256.update(data)
+    return sha256.hexdigest()
+
+
+def _read(item: unpacking.FileEntry, most: int) -> bytes:
+    with item.open() or io.BytesIO() as content:
+        return content.read(most)
+
+
+@contextmanager
+def _opened(source: Path, only: tuple[str, ...], trusted: Path | None) -> Iterator[tuple[Path, Path]]:
+    """Open the clone around a submission, or else the submission. Also yield the submission's path in it."""
+    trusted = trusted or source.parent
+    top = (None if only else _clone_around(source, trusted)) or source
+    with unpacking.open_safely(top, top if only else trusted) as opened:
+        yield opened, Path(os.path.relpath(source, top))
 
 
 def _clone_around(source: Path, trusted: Path) -> Path | None:
@@ -113,14 +144,12 @@ class _RepositoryCopier:
                     self.add(archive, (), depth - 1, place / item.name)
 
     def _copy(self, item: unpacking.FileEntry, target: Path) -> None:
-        if content := item.open():
-            with content:
-                data = content.read(unpacking.MAX_UNPACKED_BYTES - self._bytes + 1)
-            self._bytes += len(data)
-            if self._bytes > unpacking.MAX_UNPACKED_BYTES:
-                raise SubmissionRefused(f"it has more than {unpacking.MAX_UNPACKED_BYTES // 2**20} MiB")
-            target.parent.mkdir(parents=True, exist_ok=True)
-            target.write_bytes(data)
+        data = _read(item, unpacking.MAX_UNPACKED_BYTES - self._bytes + 1)
+        self._bytes += len(data)
+        if self._bytes > unpacking.MAX_UNPACKED_BYTES:
+            raise SubmissionRefused(f"it has more than {unpacking.MAX_UNPACKED_BYTES // 2**20} MiB")
+        target.parent.mkdir(parents=True, exist_ok=True)
+        target.write_bytes(data)
 
 
 def _below(top: Path, files: Collection[Path]) -> set[Path]:

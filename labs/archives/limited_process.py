@@ -4,13 +4,15 @@ import errno
 import os
 import resource
 import signal
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from itertools import batched
 from multiprocessing import get_context
 from multiprocessing.connection import Connection
-from typing import Any, Final
+from typing import Any, Final, Self
 
 from common import platforms
+from labs.machine.available_resources import cores
 from labs.processes import process_control
 from labs.support import awake_clock
 from labs.support.exit_status import BadUsage
@@ -23,6 +25,10 @@ MAX_EXTRA_MEMORY_BYTES: Final = 2**30
 WALL_CLOCK_TIMEOUT: Final = 600
 """The limit on the time of the process, on `awake_clock`. It is high, because the machine may be busy."""
 MACHINE_ERRORS: Final = (errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EIO, errno.ENFILE)
+MAX_BATCH_SIZE: Final = 25
+
+_has_limits = False
+"""Whether this is a process that `_LimitedProcess` has started."""
 
 
 class SubmissionRefused(ValueError):
@@ -51,28 +57,65 @@ def run_with_limits[T](work: Callable[..., T], *arguments: object) -> T:
     If it fails or exceeds a limit, raise `SubmissionRefused` with the reason. If the submission is not to blame, raise
     `MachineFailed`.
     """
-    context = get_context("fork")
-    receiver, sender = context.Pipe(duplex=False)
-    process = context.Process(target=_run, args=(sender, work, arguments), daemon=True)
-    process.start()
-    sender.close()
-    try:
-        if not any(map(receiver.poll, awake_clock.timeouts(WALL_CLOCK_TIMEOUT))):
-            process.kill()  # this closes the pipe
-        result, error = receiver.recv()
-    except EOFError:
-        result = None
-        error = SubmissionRefused("reading it takes too much memory or time", "hand in only the lab's folder")
-    finally:
-        process.kill()
-        process.join()
-        receiver.close()
-    if error:
-        raise error
-    return result  # type: ignore[no-any-return]
+    if _has_limits:
+        return _call(work, arguments)
+    with _LimitedProcess[T](work, arguments) as process:
+        return process.result()
+
+
+def map_with_limits[T, R](work: Callable[[T], R], items: Sequence[T]) -> Iterator[R]:
+    """Like `map`, for `work` that calls `run_with_limits` and can be repeated.
+
+    To save forks, a batch of items shares one process with limits, and each core gets a batch. If anything goes wrong
+    in a batch, its items are repeated here, one by one. So no item is blamed for another.
+    """
+    at_once = max(1, int(cores()))
+    size = max(1, min(MAX_BATCH_SIZE, len(items) // at_once))
+    for batches in batched(batched(items, size, strict=False), at_once, strict=False):
+        with ExitStack() as stack:
+            processes = [stack.enter_context(_LimitedProcess[list[R]](list, (map(work, each),))) for each in batches]
+            for batch, process in zip(batches, processes, strict=True):
+                try:
+                    results = process.result()
+                except SubmissionRefused, MachineFailed:
+                    results = [work(item) for item in batch]
+                yield from results
+
+
+class _LimitedProcess[T]:
+    """A running call of a function. The process ends with the `with` block."""
+
+    def __init__(self, work: Callable[..., T], arguments: tuple[Any, ...]) -> None:
+        context = get_context("fork")
+        self._receiver, sender = context.Pipe(duplex=False)
+        self._process = context.Process(target=_run, args=(sender, work, arguments), daemon=True)
+        self._process.start()
+        sender.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._process.kill()
+        self._process.join()
+        self._receiver.close()
+
+    def result(self) -> T:
+        if not any(map(self._receiver.poll, awake_clock.timeouts(WALL_CLOCK_TIMEOUT))):
+            self._process.kill()  # this closes the pipe
+        try:
+            result, error = self._receiver.recv()
+        except EOFError:
+            raise SubmissionRefused(
+                "reading it takes too much memory or time", "hand in only the lab's folder"
+            ) from None
+        if error:
+            raise error
+        return result  # type: ignore[no-any-return]
 
 
 def _run(sender: Connection, work: Callable[..., object], arguments: tuple[Any, ...]) -> None:
+    global _has_limits
     try:
         signal.signal(signal.SIGINT, signal.SIG_IGN)  # on Ctrl-C, the grader ends this process itself
         process_control.die_with_parent(os.getppid())
@@ -82,14 +125,22 @@ def _run(sender: Connection, work: Callable[..., object], arguments: tuple[Any, 
     except Exception as error:
         sender.send((None, _machine_failed(error)))
         return
+    _has_limits = True
     try:
-        sender.send((work(*arguments), None))
+        _call(lambda: sender.send((work(*arguments), None)), ())
     except MemoryError:
-        return  # `run_with_limits` sees that the pipe is closed, and refuses the submission
-    except SubmissionRefused as error:
+        return  # the parent sees that the pipe is closed, and refuses the submission
+    except (SubmissionRefused, MachineFailed) as error:
         sender.send((None, error))
+
+
+def _call[T](work: Callable[..., T], arguments: tuple[Any, ...]) -> T:
+    try:
+        return work(*arguments)
+    except MemoryError, SubmissionRefused, MachineFailed:
+        raise
     except Exception as error:  # damaged archives can cause many kinds of errors
-        sender.send((None, _machine_failed(error) if is_machine_error(error) else _unreadable(error)))
+        raise (_machine_failed(error) if is_machine_error(error) else _unreadable(error)) from None
 
 
 @contextmanager

@@ -8,6 +8,9 @@ import click
 from labs.cli.root_command import lab
 from labs.cli.shared_options import EXISTING_FILE, EXISTING_FOLDER
 from labs.runner.options import FOLDER, NEW_FILE, TypedPath, with_options
+lazy import labs.grade.regrade as regrade_command
+lazy from labs.grade import deadline_options, grade_command, regrade_tasks
+lazy from labs.grade.running import grader
 
 
 def grading_options(command: Callable[..., int]) -> Callable[..., int]:
@@ -53,15 +56,8 @@ def grading_options(command: Callable[..., int]) -> Callable[..., int]:
     return command
 
 
-def _bundled(options: dict[str, Any]) -> dict[str, Any]:
-    """Group the values of `grading_options` into two objects, `deadline` and `plan`, for `grade` and `regrade`."""
-    from labs.grade.deadline_options import DeadlineOptions
-    from labs.grade.running.grader import GradingResources
-
-    options["deadline"] = DeadlineOptions(options.pop("due"), options.pop("late_penalty"), options.pop("late_days"))
-    options["plan"] = GradingResources.taken_from(options)
-    options["names_course"] = "course from" in click.get_current_context().meta
-    return options
+def _names_course() -> bool:
+    return "course from" in click.get_current_context().meta
 
 
 @lab.command(
@@ -114,12 +110,14 @@ def grade(**options: Any) -> int:
     status: 0 all grades are final, 2 bad usage or a full disk, 3 pending grades or warnings, 130 interrupted.
     docs/staff/grading.md is the guide, and docs/reference/grading.md describes the files.
     """
-    from labs.grade import grade_command
-
     for name in "policy", "patience":
         if click.get_current_context().get_parameter_source(name) is click.core.ParameterSource.DEFAULT:
             del options[name]  # a grading folder remembers its own value
-    return grade_command.grade(grade_command.GradeOptions(**_bundled(options)))
+    deadline = deadline_options.DeadlineOptions(*map(options.pop, ("due", "late_penalty", "late_days")))
+    resources = grader.GradingResources.taken_from(options)
+    return grade_command.grade(
+        grade_command.GradeOptions(resources=resources, deadline=deadline, names_course=_names_course(), **options)
+    )
 
 
 @lab.command(
@@ -200,6 +198,9 @@ def regrade(**options: Any) -> int:
     Let Alice's first attempt count:
       lab regrade grades --student alice --choose 1
     """
-    from labs.grade.regrade import RegradeOptions, regrade
-
-    return regrade(RegradeOptions(**_bundled(options)))
+    resources = grader.GradingResources.taken_from(options)
+    course, out, dry_run, tests = map(options.pop, ("course", "out", "dry_run", "tests"))
+    task = regrade_tasks.parse(options)
+    return regrade_command.regrade(
+        regrade_command.RegradeOptions(course, out, resources, task, dry_run, tests, _names_course())
+    )

@@ -15,6 +15,8 @@ from labs.course.manifest import Lab
 from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.decisions import option
 from labs.grade.ledger.facts import Accepted, Compared, Fact, JournalHeader, Mismatch
+from labs.grade.ledger.journal import Journal
+from labs.grade.running import missing_labs
 from labs.support import paths
 from labs.support.exit_status import BadUsage
 
@@ -46,6 +48,13 @@ def compare(course: Course, ledger: Ledger, missing: Mapping[str, list[str]], ow
     return Compared(own, mismatches, dict(missing))
 
 
+def with_reference(journal: Journal, missing: dict[str, list[str]], reference: str | None) -> list[Fact]:
+    """Return the facts that compare the work with the folder's choices, and that add `--reference` to these."""
+    compared = compare(journal.course, journal.ledger, missing)
+    added = missing_labs.add_reference(journal.ledger, missing, reference)
+    return added if compared == journal.ledger.compared else [compared, *added]
+
+
 def after_regrade(before: Ledger, compared: Compared) -> list[Fact]:
     """Return the facts of a regrade that brings the class to today's settings.
 
@@ -65,7 +74,7 @@ def of_course(course: Course, header: JournalHeader) -> Settings:
 
 
 def of_folder(course: Course, ledger: Ledger) -> Settings:
-    """Return the settings with which a folder has got its tests. Earlier releases recorded only the course's path."""
+    """Return the settings with which a folder has got its tests, or else those that its course has today."""
     assert ledger.header
     if ledger.compared:
         return ledger.compared.settings
@@ -86,7 +95,7 @@ def _settings(course: Course, header: JournalHeader, chosen: Choices) -> Setting
     settings = {EDITION: chosen.edition} if chosen.edition else {}
     if not chosen.essential:
         settings["essential"] = "false"
-    for name in header.selection.labs if header.selection else ():
+    for name in header.selection.targets:
         if name in chosen.checkpoints:
             settings[f"checkpoint {name}"] = ", ".join(sorted(chosen.checkpoints[name]))
     edition = course.edition if chosen.edition == course.settings.edition else CourseSettings()

@@ -8,82 +8,84 @@ from typing import Final
 from msgspec.structs import replace
 
 from labs.archives.unpacking import abbreviated_list
-from labs.course import Course
-from labs.grade import time_hints
+from labs.grade import current_work, time_hints
+from labs.grade.current_work import WorkByStudent
 from labs.grade.intake import kept_columns
-from labs.grade.intake.find_submissions import print_by_team
+from labs.grade.intake.find_submissions import lines_by_team
 from labs.grade.ledger import compute_grades, counted_hand_in, deadlines
 from labs.grade.ledger.compute_grades import Ledger
-from labs.grade.ledger.facts import Dropped, Fact, HandedIn, SetAside, Withdrawn, Work
+from labs.grade.ledger.facts import DatesChanged, Dropped, HandedIn, SetAside, Withdrawn, Work
 from labs.grade.ledger.journal import now
 from labs.grade.ledger.student import Student
-from labs.grade.running import copy_submissions
-from labs.grade.running.copy_submissions import Submission, WorkByStudent
+from labs.grade.plan import Plan
+from labs.grade.running.copy_submissions import Submission
 from labs.support.exit_status import BadUsage
-from labs.support.text import printable_line
 
 _REFUSED_FOR_OTHER_FILES: Final = re.compile("it has labs in several folders|it has more than|both .* have this lab's")
 
 
-def facts(
-    course: Course,
+def record(
+    plan: Plan, received: list[Submission], graded: set[str], sources: Sequence[Path], has_labels: bool, handed_in: str
+) -> None:
+    """Add the `received` submissions to a plan. Raises `BadUsage`.
+
+    `has_labels` is false if they lack the students' names and teams, because the roster could not be used. `handed_in`
+    is the time of `--handed-in`, or "".
+    """
+    before = plan.ledger.after()
+    if received:
+        _record_works(plan, before, received, graded, sources, has_labels, handed_in)
+        collected = time_hints.collect_time_hints(before, plan.ledger, received, plan.roster is not None, now())
+        if collected.hints or collected.extensions:
+            plan.journal.note(collected)
+    if handed_in and (students := _students_to_redate(plan, before, received, handed_in)):
+        plan.journal.note(DatesChanged([], dict.fromkeys(students, handed_in), now()))
+
+
+def _record_works(
+    plan: Plan,
     ledger: Ledger,
     received: list[Submission],
+    graded: set[str],
     sources: Sequence[Path],
     has_labels: bool,
-    earlier_list: Path | None,
     handed_in: str,
-) -> list[Fact]:
-    """Return the facts that the `received` submissions add to the ledger.
-
-    If the command was given a roster, `earlier_list` is the folder's copy of the previous list. Otherwise it is
-    None. `has_labels` is false if the submissions lack the students' names and teams, because the roster could not
-    be used. `handed_in` is the time of `--handed-in`, or "".
-    """
-    attempts = _attempts(received, graded_packages(course, ledger), ledger)
+) -> None:
+    """Note who has left the class, which work counts from now on, and which is set aside. `ledger` has none of it."""
+    attempts = _attempts(received, graded, ledger)
     newest = {name: counted_hand_in.newest(works) for name, works in attempts.items()}
-    found = copy_submissions.with_platform_teams(newest, ledger)
+    found = current_work.with_platform_teams(newest, ledger)
     undatable = {each.entry.id for each in received if _was_refused(each, ledger)}
     for name, work in found.items():
         if _needs_time(work) and not ledger.number_of(work) and name not in undatable:
             found[name] = replace(work, dated=handed_in)
     dropped_before = {name for name, student in ledger.students.items() if student.dropped}
-    dropped = _dropped(received, ledger, dropped_before, earlier_list) if earlier_list else dropped_before
+    dropped, listed_sources = dropped_before, set[str]()
+    if plan.roster:
+        dropped, listed_sources = _compare_rosters(plan, received, dropped_before)
     found = _without_dropped(found, dropped, ledger)
-    listed_sources = _listed_sources(ledger, earlier_list) if earlier_list and not sources else set()
-    searched = [*sources, *copy_submissions.replaced_downloads(found, ledger)]
-    works = copy_submissions.current_works(found, ledger, searched, listed_sources, has_labels)
-    known, time = ledger.works, now()
-    _print_by_team(_replaced_work(found, works, ledger, sources))
+    searched = [*sources, *current_work.replaced_downloads(found, ledger)]
+    works = current_work.current_works(found, ledger, searched, set() if sources else listed_sources, has_labels)
+    known, time, note = ledger.works, now(), plan.journal.note
+    plan.lines += _lines(_replaced_work(found, works, ledger, sources))
     if moved_on := [each.entry.id for each in received if each.has_moved_on]:
-        names = abbreviated_list(moved_on)
-        print(printable_line(f"Changes that the graded tests do not use are ignored for {names}"))
-    _print_by_team(
+        plan.lines.append(f"Changes that the graded tests do not use are ignored for {abbreviated_list(moved_on)}")
+    plan.lines += _lines(
         (found[each.entry.id], f"the new attempt changes {abbreviated_list(list(each.changed))}")
         for each in received
         if each.changed and found[each.entry.id].is_usable
     )
-
-    new: list[Fact] = []
     if dropped != dropped_before:
-        new.append(Dropped(sorted(dropped), time))
+        note(Dropped(sorted(dropped), time))
     if has_labels:
-        for old in copy_submissions.withdrawn(works, known, searched):
-            print(printable_line(f"{old.id} matched no student and is no longer there, so its grade is dropped"))
-            new.append(Withdrawn(old.id, time))
+        for old in current_work.withdrawn(works, known, searched):
+            plan.lines.append(f"{old.id} matched no student and is no longer there, so its grade is dropped")
+            note(Withdrawn(old.id, time))
     if others := _other_new_attempts(found, attempts, ledger):
-        new.append(SetAside(others, time))
+        note(SetAside(others, time))
     if changed := [work for name, work in works.items() if work != known.get(name)]:
-        new.append(HandedIn(changed, time))
-    aside = _set_aside(copy_submissions.set_aside(found, works, ledger, has_labels), ledger.after(*new))
-    if aside.works:
-        new.append(aside)
-
-    after = ledger.after(*new)
-    collected = time_hints.collect_time_hints(ledger, after, received, earlier_list is not None, time)
-    if collected.hints or collected.extensions:
-        new.append(collected)
-    return new
+        note(HandedIn(changed, time))
+    _set_aside(plan, current_work.set_aside(found, works, ledger, has_labels))
 
 
 def _attempts(received: list[Submission], graded: set[str], ledger: Ledger) -> dict[str, list[Work]]:
@@ -124,28 +126,22 @@ def _without_dropped(found: WorkByStudent, dropped: set[str], ledger: Ledger) ->
     return works
 
 
-def graded_packages(course: Course, ledger: Ledger) -> set[str]:
-    """Return the packages whose tests a folder has."""
-    assert ledger.header
-    suites = [course.suite_named(test.suite) for test in ledger.header.catalogue]
-    return {suite.package for suite in suites if suite}
-
-
-def students_to_redate(before: Ledger, after: Ledger, received: list[Submission], time: str) -> list[str]:
+def _students_to_redate(plan: Plan, before: Ledger, received: list[Submission], time: str) -> list[str]:
     """Return the students whose already recorded work gets the `time` of `--handed-in`. Raises `BadUsage`.
 
-    New work has got this time already, in `facts`. Recorded work gets it only if the command has found no new work,
+    New work has got this time already. Recorded work gets it only if the command has found no new work,
     because a folder of mailed work may also hold the hand-ins of other days. It also does not get a time that was used
     for it before. If all the work has a time already, `time` corrects the one that staff have named before,
     unless the work is in repositories.
     """
+    after = plan.ledger
     works = [submission.work() for submission in received if not _was_refused(submission, before)]
     works = [work for work in works if _needs_time(work) and work.id in after.students]
     is_repeated = any(time in before.students[work.id].used_times for work in works if work.id in before.students)
     if not all(before.number_of(work) for work in works):
         return []
     if is_repeated:
-        print(f"No work is new, and --handed-in {time} was used before. So no time changes")
+        plan.lines.append(f"No work is new, and --handed-in {time} was used before. So no time changes")
         return []
     if not works and any(each.refused for each in received):  # the command reports the refusal instead
         return []
@@ -154,11 +150,13 @@ def students_to_redate(before: Ledger, after: Ledger, received: list[Submission]
         return without_time
     if any(each.has_moved_on or each.is_repository for each in received):
         # Staff collect repositories again and again, each time with the time of that day.
-        print("No work is new, so no time changes. To correct a time, use lab regrade with --student and --handed-in")
+        plan.lines.append(
+            "No work is new, so no time changes. To correct a time, use lab regrade with --student and --handed-in"
+        )
         return []
     if counting and all(_is_copy_of_partner(before, work) for work in counting):
-        return _with_earlier_time(after, counting, time)
-    return _to_correct(after, counting, time)
+        return _with_earlier_time(plan, counting, time)
+    return _to_correct(plan, counting, time)
 
 
 def _is_copy_of_partner(ledger: Ledger, work: Work) -> bool:
@@ -168,8 +166,9 @@ def _is_copy_of_partner(ledger: Ledger, work: Work) -> bool:
     return bool(work.team) and is_from_other_place and not student.times.get(student.number)
 
 
-def _with_earlier_time(ledger: Ledger, works: list[Work], time: str) -> list[str]:
+def _with_earlier_time(plan: Plan, works: list[Work], time: str) -> list[str]:
     """Return the students whose files have a later time so far. The others keep theirs."""
+    ledger = plan.ledger
     students, lines = [], []
     for work in works:
         student = ledger.students[work.id]
@@ -178,12 +177,12 @@ def _with_earlier_time(ledger: Ledger, works: list[Work], time: str) -> list[str
             students.append(work.id)
         else:
             lines.append((work, "these files arrived before, so they keep their time"))
-    _print_by_team(lines)
+    plan.lines += _lines(lines)
     return students
 
 
 def _was_refused(submission: Submission, ledger: Ledger) -> bool:
-    """Whether this may be a handout that an earlier release refused because of the files beside its `mine/`.
+    """Whether this may be a handout that was refused before, because of the files beside its `mine/`.
 
     The journal has no digest of refused work, so only staff can know whether it has changed since.
     """
@@ -198,12 +197,12 @@ def _lacks_time(ledger: Ledger, student: Student) -> bool:
     return compute_grades.arrival(ledger, student, student.number).days_late is None
 
 
-def _to_correct(ledger: Ledger, works: list[Work], time: str) -> list[str]:
+def _to_correct(plan: Plan, works: list[Work], time: str) -> list[str]:
     """Return the students for whom `time` replaces the one that staff have named. Raises `BadUsage` if it is unclear.
 
     A student who first handed in the same files through another source keeps the old time, if that is earlier.
     """
-    dated = {}
+    ledger, dated = plan.ledger, {}
     for work in works:
         student = ledger.students[work.id]
         if named_time := student.times.get(student.number):
@@ -220,7 +219,7 @@ def _to_correct(ledger: Ledger, works: list[Work], time: str) -> list[str]:
             lines.append((work, f"these files arrived before, so they keep their time, {dated[work.id]}"))
         else:
             students.append(work.id)
-    _print_by_team(lines)
+    plan.lines += _lines(lines)
     return students
 
 
@@ -241,34 +240,27 @@ def _file(work: Work) -> str:
     return Path(work.label).name
 
 
-def _dropped(received: list[Submission], ledger: Ledger, dropped_before: set[str], earlier_list: Path) -> set[str]:
-    """Return the students who had a row in an earlier roster, and have none in this one."""
-    if not earlier_list.is_file():
-        return set()
-    known = ledger.works
-    listed = set(kept_columns.read_copy(earlier_list.parent).folder_ids(known).values())
+def _compare_rosters(plan: Plan, received: list[Submission], dropped_before: set[str]) -> tuple[set[str], set[str]]:
+    """Return the students who have left the class, and the sources that the earlier roster named in its paths."""
+    if not (plan.journal.folder / kept_columns.ROSTER_FILE).is_file():
+        return set(), set()
+    earlier, known = kept_columns.read_copy(plan.journal.folder), plan.ledger.works
+    listed = {line: name for line, name in earlier.folder_ids(known).items() if name in known}
     rows = {each.entry.id: each.entry.name for each in received if each.entry.has_row}
-    without_row = ((listed | dropped_before) & known.keys()) - rows.keys()
+    without_row = ({*listed.values()} | (dropped_before & known.keys())) - rows.keys()
     # If a new row has the name of a student without a row, only this student's id has changed.
     names_in_new_rows = {rows[name] for name in rows.keys() - known.keys()}
     dropped = {name for name in without_row if known[name].name not in names_in_new_rows}
     if newly_dropped := sorted(dropped - dropped_before):
-        print(printable_line(f"No longer in the roster, and so not exported: {', '.join(newly_dropped)}"))
-    return dropped
+        plan.lines.append(f"No longer in the roster, and so not exported: {', '.join(newly_dropped)}")
+    return dropped, {
+        known[name].source for line, name in listed.items() if earlier.cell(earlier.rows_by_line[line], "path")
+    }
 
 
-def _listed_sources(ledger: Ledger, earlier_list: Path) -> set[str]:
-    """Return the sources of the work of the students who had a path in the earlier roster."""
-    if not earlier_list.is_file():
-        return set()
-    table, known = kept_columns.read_copy(earlier_list.parent), ledger.works
-    rows = ((table.rows_by_line[line], name) for line, name in table.folder_ids(known).items())
-    return {known[name].source for row, name in rows if name in known and table.cell(row, "path")}
-
-
-def _set_aside(objections: Iterator[tuple[Work, counted_hand_in.Objection]], ledger: Ledger) -> SetAside:
-    """Print why each of these hand-ins does not count, and return the fact that records them."""
-    fact = SetAside([], now())
+def _set_aside(plan: Plan, objections: Iterator[tuple[Work, counted_hand_in.Objection]]) -> None:
+    """Record these hand-ins, and say why each of them does not count."""
+    ledger, fact = plan.ledger, SetAside([], now())
     lines = []
     line_of_team: dict[str, str] = {}
     for new, objection in objections:
@@ -286,8 +278,9 @@ def _set_aside(objections: Iterator[tuple[Work, counted_hand_in.Objection]], led
             fact.works.append(new)
         if not objection.is_certain:
             fact.questions[new.id] = text
-    _print_by_team(lines)
-    return fact
+    plan.lines += _lines(lines)
+    if fact.works:
+        plan.journal.note(fact)
 
 
 def _replaced_work(
@@ -302,7 +295,7 @@ def _replaced_work(
         if new is None or not old.digest:
             continue
         if new.digest == old.digest:
-            if found[name].is_missing and copy_submissions.is_from(new, sources) and not new.team:
+            if found[name].is_missing and current_work.is_from(new, sources) and not new.team:
                 yield new, f"{old.source} no longer has this work. It still counts"
         elif new.source not in ("", old.source) and not new.unmatched:
             yield new, f"{new.source} replaces {old.source}"
@@ -310,5 +303,5 @@ def _replaced_work(
             yield new, "the files have changed" if new.digest else "there are no files to grade any more"
 
 
-def _print_by_team(lines: Iterable[tuple[Work, str]]) -> None:
-    print_by_team((work.id, work.team, text) for work, text in lines)
+def _lines(lines: Iterable[tuple[Work, str]]) -> list[str]:
+    return lines_by_team((work.id, work.team, text) for work, text in lines)

@@ -7,7 +7,7 @@ one upload for the team.
 
 from collections import defaultdict
 from collections.abc import Collection
-from dataclasses import replace
+from copy import replace
 from datetime import datetime
 
 from labs.archives.unpacking import abbreviated_list
@@ -16,11 +16,11 @@ from labs.grade.intake.student_entry import StudentEntry
 from labs.grade.ledger import counted_hand_in
 from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.grades import ALONE_REMARK, join_notes
+from labs.grade.plan import Plan
 from labs.grade.running.copy_submissions import Submission
-from labs.support.text import printable_line
 
 
-def combine(submissions: list[Submission], ledger: Ledger, graded: Collection[str]) -> list[Submission]:
+def combine(plan: Plan, submissions: list[Submission], graded: Collection[str]) -> list[Submission]:
     """Return the submissions, with the same files, time and late mark for all members of a team."""
     teams = defaultdict(list)
     for each in submissions:
@@ -29,27 +29,25 @@ def combine(submissions: list[Submission], ledger: Ledger, graded: Collection[st
     combined: dict[str, Submission] = {}
     for team, members in teams.items():
         if members[0].entry.split_team:
-            members = _of_several_uploads(team, members, ledger, graded)
+            members = _of_several_uploads(plan, team, members, graded)
         else:
-            members = _with_earliest_time(members, ledger)
+            members = _with_earliest_time(members, plan.ledger)
         combined |= {each.entry.id: each for each in members}
     return [combined.get(each.entry.id, each) for each in submissions]
 
 
-def _of_several_uploads(
-    team: str, members: list[Submission], ledger: Ledger, graded: Collection[str]
-) -> list[Submission]:
+def _of_several_uploads(plan: Plan, team: str, members: list[Submission], graded: Collection[str]) -> list[Submission]:
     uploads = [_counting_attempt(each, graded) for each in members if _has_upload(each)]
     # One member may upload only the report. A damaged archive stays, because it may have the newest work.
     uploads = [each for each in uploads if each.work(graded).labs != ()] or uploads
     is_clear = not any(each.entry.unmatched for each in members)
-    same = uploads if is_clear and _have_same_files(uploads) else _chosen(team, uploads, ledger)
+    same = uploads if is_clear and _have_same_files(uploads) else _chosen(team, uploads, plan.ledger)
     if not same:
         return _graded_alone(team, members)
     first = min(same, key=_order)
     if len(same) > 1 and first.digest:
         names = ", ".join(each.entry.id for each in same)
-        print(printable_line(f"Team {team}: {names} have handed in the same files. The earliest time counts"))
+        plan.lines.append(f"Team {team}: {names} have handed in the same files. The earliest time counts")
     earlier = _earlier_attempts(members, first) if same is uploads else []
     own = {each.entry.id: each for each in same if each.digest}
     shared = []
@@ -61,7 +59,7 @@ def _of_several_uploads(
         hand_in.entry = replace(hand_in.entry, upload=upload, platform=first.entry.platform)
         hand_in.others = [_handed_to(member, each, team) for each in earlier]
         shared.append(hand_in)
-    return _with_earliest_time(shared, ledger)
+    return _with_earliest_time(shared, plan.ledger)
 
 
 def _counting_attempt(submission: Submission, graded: Collection[str]) -> Submission:
@@ -174,7 +172,7 @@ def _has_uploaded_before(member: Submission, ledger: Ledger) -> bool:
         return False
     work = student.work
     is_own = work.by == work.id or not work.team
-    return is_own and work.platform is not None and counted_hand_in.are_same(work, member.work())
+    return is_own and not work.unknown_origin and counted_hand_in.are_same(work, member.work())
 
 
 def _as_own(member: Submission) -> Submission:

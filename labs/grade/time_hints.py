@@ -42,10 +42,10 @@ def collect_time_hints(
             continue
         old_hints = student.hints.get(number, TimeHints())
         hints = _with_submission(old_hints, submission, student, number)
-        is_from_earlier_release = _is_from_earlier_release(before.students.get(entry.id), number)
-        if not entry.upload.time and (has_roster_option or is_from_earlier_release):
+        was_graded_without = any(each.awaits_time_hints for each in before.history(entry.id)[number - 1 : number])
+        if not entry.upload.time and (has_roster_option or was_graded_without):
             hints = _without_later_copy(hints, entry.later_times)
-            hints = _with_list(hints, entry, student, number, may_count=not is_from_earlier_release)
+            hints = _with_list(hints, entry, student, number, may_count=not was_graded_without)
         if hints != old_hints:
             fact.hints[entry.id] = {number: hints}
     return fact
@@ -57,13 +57,6 @@ def _extension(text: str) -> ListedExtension:
     except dates.TimeParseError:
         return ListedExtension(shown_part(text))
     return ListedExtension(text, days, until) if days or until else ListedExtension()
-
-
-def _is_from_earlier_release(student: Student | None, number: int) -> bool:
-    """Whether an earlier release has recorded this hand-in. Its grade must not change without a question."""
-    if student is None or number > len(student.history):
-        return False
-    return student.history[number - 1].other_labs is None  # earlier releases did not record this field
 
 
 def _with_submission(hints: TimeHints, submission: Submission, student: Student, number: int) -> TimeHints:

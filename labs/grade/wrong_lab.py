@@ -92,6 +92,4 @@ def _most_lack(works: list[Work], package: str) -> bool:
 
 
 def _may_have(work: Work, package: str) -> bool:
-    if work.other_labs is None:  # an earlier release recorded at most whether the work has any other lab
-        return work.has_other_lab or work.platform is None
-    return package in work.other_labs
+    return work.has_other_lab if work.other_labs is None else package in work.other_labs

@@ -22,7 +22,7 @@ def clone(tmp_path):
 
 
 def time_of(clone):
-    return last_commit_time(clone, (), None, [Path("lab.py")], [Path("report.md")])
+    return last_commit_time(clone, (), None, lambda: ([Path("lab.py")], [Path("report.md")]))
 
 
 def test_a_lost_commit_does_not_give_the_lab_the_time_of_another(clone):

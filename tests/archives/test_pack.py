@@ -10,11 +10,11 @@ from labs import cli, starter
 from labs.archives import unpacking
 from labs.course import choices, inherited_course
 from labs.grade.intake import find_submissions
-from labs.grade.running.copy_submissions import import_submission
 from labs.grade.running.submission_store import inactive_folder
 from labs.presubmit import checks
 from labs.screen import run_command
 from labs.support.exit_status import BadUsage
+from tests.grade.classes import examined
 
 MINE = Path("mine")
 LAB1 = MINE / "lab1_pbservice"
@@ -35,7 +35,7 @@ def lab(line):
 def received(archive):
     """Return the folder that the grader makes of an archive."""
     (entry,) = find_submissions.find(inherited_course(), [Path(archive)], None)
-    taken = import_submission(inherited_course(), entry, Path("grades"))
+    taken = examined(entry, Path("grades"))
     assert taken.packages
     return inactive_folder(taken.work(), Path("grades"))
 
@@ -72,7 +72,7 @@ def test_the_record_of_the_choices_reaches_the_grader_and_changes_no_digest(monk
         monkeypatch.setattr(choices, "record", lambda _, record=record: record)
         assert lab("pack lab1 --submission mine") == 0
         (entry,) = find_submissions.find(inherited_course(), [Path("lab1.zip")], None)
-        works.append(import_submission(inherited_course(), entry, Path("grades")).work())
+        works.append(examined(entry, Path("grades")).work())
         assert works[-1].choices == record
     assert works[0].digest == works[1].digest
 

@@ -9,7 +9,7 @@ import pytest
 from labs.catalogue.course_overrides import course_tests
 from labs.catalogue.discovery import graded_items
 from labs.course import ENVIRONMENT_VARIABLE, inherited_course
-from labs.grade.ledger.journal import Journal
+from labs.grade.upgrade import open_journal
 from labs.support.exit_status import BadUsage
 from tests.commands import ROOT, lab, python
 
@@ -112,7 +112,9 @@ def test_own_check_judges_a_live_session(staff):
 def test_only_the_original_tests_are_graded(staff):
     words = "grade", "wrong", "--course", ".", "--out", "grades", "--no-sandbox", "--original"
     done = lab(*words, folder=staff, status=0)
-    assert [test.title for test in Journal(inherited_course(), staff / "grades").grades["wrong"].tests] == ["Draw once"]
+    assert [test.title for test in open_journal(inherited_course(), staff / "grades").grades["wrong"].tests] == [
+        "Draw once"
+    ]
     assert "out of 100: 100 to 100, median 100" in done.stdout
     assert "which is 100%" in (staff / "grades/students/wrong.html").read_text()
 
@@ -158,13 +160,14 @@ def test_only_the_chosen_tests_run(staff, settings, text, word):
 def test_new_points_need_no_new_runs_and_the_lab_may_move(staff):
     done = lab("grade", "wrong", "--course", ".", "--out", "grades", "--no-sandbox", "--workers=1", folder=staff)
     assert (
-        "sold twice" in Journal(inherited_course(), staff / "grades").grades["wrong"].for_student().tests[1].message
+        "sold twice"
+        in open_journal(inherited_course(), staff / "grades").grades["wrong"].for_student().tests[1].message
     ), done.stdout
     shutil.move(staff / "own", staff / "moved")
     (staff / "course.toml").write_text('labs = ["moved"]\npoints = {tickets = 50, "draw::test_once" = 30}')
-    runs = Journal(inherited_course(), staff / "grades").runs
+    runs = open_journal(inherited_course(), staff / "grades").runs
     done = lab("regrade", "grades", "--points", folder=staff)
-    journal = Journal(inherited_course(), staff / "grades")
+    journal = open_journal(inherited_course(), staff / "grades")
     grade = journal.grades["wrong"]
     assert (grade.before, grade.total, grade.max_points, journal.runs) == (10, 30, 50, runs), done.stderr
 

@@ -4,7 +4,7 @@ import json
 import shutil
 import subprocess
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
@@ -13,6 +13,11 @@ from typing import Any, Final
 
 import msgspec
 
+from labs.course import inherited_course
+from labs.grade.intake.student_entry import StudentEntry
+from labs.grade.ledger.compute_grades import Ledger
+from labs.grade.running.copy_submissions import Submission, copy_all, examine_all
+from labs.grade.running.known_hand_ins import KnownHandIns
 from labs.sandbox import layers
 from tests.commands import LAB, LIMIT, ROOT
 
@@ -81,14 +86,23 @@ def until(condition: Callable[[], object], what: str) -> None:
         time.sleep(0.05)
 
 
+def examined(entry: StudentEntry, out: Path, graded: Collection[str] = ()) -> Submission:
+    """Examine a submission, and copy it into a new output folder."""
+    known = KnownHandIns(inherited_course(), Ledger(), out, graded, [entry])
+    submissions = examine_all(inherited_course(), [entry], known)
+    copy_all(inherited_course(), submissions, known)
+    return submissions[0]
+
+
 def results(out: Path) -> dict[str, dict[str, Any]]:
     """Return the grade of each submission in `results.json`."""
     return {each["id"]: each for each in json.loads((out / "results.json").read_text())["submissions"]}
 
 
 def journal(out: Path) -> list[dict[str, Any]]:
-    """Return the complete lines of the journal."""
-    return [json.loads(line) for line in (out / "journal.jsonl").read_text().split("\n")[:-1]]
+    """Return the events in the complete lines of the journal."""
+    lines = map(json.loads, (out / "journal.jsonl").read_text().split("\n")[:-1])
+    return [event for line in lines for event in line.get("events", [line])]
 
 
 def events(out: Path, kind: str) -> list[str]:

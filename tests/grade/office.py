@@ -18,25 +18,26 @@ from msgspec.structs import replace
 
 from common import platforms
 from labs import cli
+from labs.archives import limited_process
 from labs.course import read_course
 from labs.course.choices import CHOICES_FILE
-from labs.grade import regrade
-from labs.grade.intake import downloads, find_submissions
+from labs.grade import run_again
 from labs.grade.ledger import grades, points_scale
-from labs.grade.ledger.journal import Journal
 from labs.grade.running import copy_submissions, grader, local
 from labs.grade.running.job import GradingResult
+from labs.grade.upgrade import open_journal
 from labs.scoring.results import Attempt
 from labs.support import disk_space, paths
 from tests.grade import laws
+from tests.grade.classes import journal
 
 FILE = "tests/graded/lab1/test_viewservice.py"
 NAMES = ("test_first_primary", "test_first_backup", "test_backup_takes_over", "test_dead_backup_is_removed")
 """The journal checks that tests exist. The last one is essential here."""
 LONG = 5000.0
 """The first call gives this time limit, which slow work needs."""
-READERS = (copy_submissions, find_submissions, downloads)
-"""The modules that fork to read a submission. Forking a whole pytest for each file would be slow."""
+IN_THIS_PROCESS = ((limited_process, "_has_limits", True), (copy_submissions, "map_with_limits", map))
+"""With these values, submissions are read without a fork. Forking a whole pytest for each file would be slow."""
 IN_MEMORY = "/dev/shm" if os.path.isdir("/dev/shm") and shutil.disk_usage("/dev/shm").free > 2**31 else None
 """Where the folders are. These tests write and delete many small files, and would wait for a disk."""
 
@@ -69,10 +70,6 @@ def read(folder):
     return Code(*json.loads((folder / "lab1_pbservice/roles.py").read_text())[0])
 
 
-def in_this_process(function, *arguments):
-    return function(*arguments)
-
-
 def column(name="points"):
     """Return a column of `grades.csv`."""
     return [row[name] for row in csv.DictReader(Path("out/grades.csv").read_text().splitlines())]
@@ -80,7 +77,7 @@ def column(name="points"):
 
 def totals():
     """Return the points that the grades in the folder have, or would have if they were final."""
-    return [f"{grade.total:g}" for grade in Journal(read_course(""), Path("out")).grades.values()]
+    return [f"{grade.total:g}" for grade in open_journal(read_course(""), Path("out")).grades.values()]
 
 
 def imported():
@@ -97,9 +94,11 @@ def edit_journal(edit):
     """Turn the journal into one of an earlier release. `edit` changes an event, and returns False to drop it."""
     file = Path("out/journal.jsonl")
     newer = ("format", "roster used", "gradebook", "published")
-    events = [event for event in map(json.loads, file.read_text().splitlines()) if event["event"] not in newer]
+    events = [event for event in journal(file.parent) if event["event"] not in newer]
     for event in events:
         event.pop("replaces_verdicts", None)
+        for work in event.get("works", ()):
+            del work["unknown_origin"], work["has_stored_files"], work["awaits_time_hints"]
     file.write_text("".join(f"{json.dumps(event)}\n" for event in events if edit(event) is not False))
 
 
@@ -120,12 +119,12 @@ class Office:
         for module, name, value in (
             (grader, "RunningJob", self.run_job),
             (points_scale, "catalogue", lambda *_: self.catalogue()),
-            (regrade, "catalogue", lambda *given: [test for test in self.catalogue() if given[-1] in test.test]),
+            (run_again, "catalogue", lambda *given: [test for test in self.catalogue() if given[-1] in test.test]),
             (paths, "command", lambda: "lab"),
             (local, "POLL_INTERVAL", 0),
             (platforms, "sync", lambda _: None),  # no machine crashes here, and no disk is full
             (disk_space, "why_full", lambda _: None),
-            *((module, "run_with_limits", in_this_process) for module in READERS),
+            *IN_THIS_PROCESS,
         ):
             self.stack.enter_context(patch.object(module, name, value))
         self.points_today = [4, 3, 2, 1]

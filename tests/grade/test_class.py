@@ -16,18 +16,19 @@ from msgspec.structs import replace
 
 from labs.catalogue.selection import catalogue
 from labs.course import CourseSettings, inherited_course
+from labs.grade import regrade_tasks
 from labs.grade.grade_command import GradeOptions, grade
 from labs.grade.ledger import grades, points_scale
-from labs.grade.ledger.facts import Graded, JournalHeader, Selection
-from labs.grade.ledger.journal import Journal
+from labs.grade.ledger.facts import JournalHeader, Selection
 from labs.grade.regrade import RegradeOptions, regrade
 from labs.grade.running import grader, local, progress
 from labs.grade.running.job import GradingResult
+from labs.grade.upgrade import open_journal
 from labs.scoring.results import Failure
-from labs.support import disk_space
+from labs.support import disk_space, jsonlines
 from labs.support.exit_status import BadUsage
 from tests.grade.classes import events, journal, results, right
-from tests.grade.office import READERS, export_again, in_this_process
+from tests.grade.office import IN_THIS_PROCESS, edit_journal, export_again
 
 pytestmark = pytest.mark.slow
 
@@ -55,8 +56,8 @@ def today(lab1, tmp_path, monkeypatch):
     monkeypatch.setattr(grader, "RunningJob", run)
     monkeypatch.setattr(points_scale, "catalogue", lambda *_: [replace(test) for test in tests])
     monkeypatch.setattr(local, "POLL_INTERVAL", 0)
-    for module in READERS:
-        monkeypatch.setattr(module, "run_with_limits", in_this_process)
+    for replacement in IN_THIS_PROCESS:
+        monkeypatch.setattr(*replacement)
     monkeypatch.chdir(tmp_path)
     right(Path("class/ann"))
     return tests
@@ -76,8 +77,8 @@ def is_asked_for(result):
     return any(question["kind"] == "no work" for question in result["questions"])
 
 
-def lab_regrade(**options):
-    return regrade(RegradeOptions(inherited_course(), OUT, PLAN, **options))
+def lab_regrade(dry_run=False, **options):
+    return regrade(RegradeOptions(inherited_course(), OUT, PLAN, regrade_tasks.parse(options), dry_run))
 
 
 def points():
@@ -153,7 +154,9 @@ def test_a_whole_lab_of_a_release_keeps_its_scale_until_a_full_regrade(today, la
     (OUT / "journal.jsonl").write_text("".join(f"{json.dumps(line)}\n" for line in lines))
     today[:] = lab1
     right(Path("class/bob"))
-    assert lab_grade() == lab_regrade(students=("bob",), add=-10, reason="late") == lab_regrade(students=("ann",)) == 0
+    assert (
+        lab_grade() == lab_regrade(students=("bob",), add="-10", reason="late") == lab_regrade(students=("ann",)) == 0
+    )
     assert (the_scale(), points()) == ((80, 100, 0), {"ann": 100, "bob": 90, "cem": 0})
     assert lab_regrade() == lab_grade() == 0
     assert "now has today's tests and points" in capsys.readouterr().out
@@ -164,9 +167,10 @@ def test_a_whole_lab_of_a_release_keeps_its_scale_until_a_full_regrade(today, la
 def test_mixed_maxima_from_a_release_are_corrected(today, capsys):
     lab_grade()
     doubled = [replace(test, points=2 * test.points) for test in today]
-    old = Journal(inherited_course(), OUT).grades["ann"]
+    old = open_journal(inherited_course(), OUT).grades["ann"]
     old = replace(old, tests=grades.rescale(old.tests, doubled, "all"), points=200, max_points=200)
-    Journal(inherited_course(), OUT).add(Graded(old, 0.0))
+    edit_journal(lambda _: True)
+    jsonlines.append(OUT / "journal.jsonl", {"event": "graded", "grade": old, "time": 0.0})
     lab_grade()
     assert points()["ann"] == the_scale()[1] == 100
     assert "ann had 200 of 200 points" in capsys.readouterr().out
@@ -177,7 +181,7 @@ def test_mixed_maxima_from_a_release_are_corrected(today, capsys):
 )
 def test_reweighting_follows_the_policy_and_the_essential_marks(today, policy, essential, total):
     lab_grade()
-    old = Journal(inherited_course(), OUT).grades["ann"]
+    old = open_journal(inherited_course(), OUT).grades["ann"]
     old.tests[0] = replace(old.tests[0], status="failed", pass_rate=0.25, points=0, max_points=0)
     tests = [replace(today[0], points=4, essential=essential), replace(today[1], points=6)]
     assert grades.points(grades.rescale(old.tests, tests, policy)) == total
@@ -185,7 +189,7 @@ def test_reweighting_follows_the_policy_and_the_essential_marks(today, policy, e
 
 def test_a_team_has_one_run_and_each_member_their_own_corrections():
     lab_grade("id,team\nann,red\nbob,red\ncem,\n")
-    lab_regrade(students=("ann",), add=-5, reason="late")
+    lab_regrade(students=("ann",), add="-5", reason="late")
     lab_grade("id,team\nann,red\nbob,red\ncem,red\n")
     assert (len(events(OUT, "began")), points()) == (1, {"ann": 95, "bob": 100, "cem": 100})
     lab_regrade(students=("bob",))
@@ -215,9 +219,9 @@ def test_late_work_does_not_turn_unclear_work_into_no_points():
 def test_an_unclear_column_must_be_named_once_before_tests_run():
     with pytest.raises(BadUsage, match="--column"):
         lab_grade(CANVAS)
-    assert not events(OUT, "began")
+    assert not OUT.exists()
     lab_grade(CANVAS, column="Lab 1 final")
-    assert lab_regrade(students=("ann",), add=-50, reason="late") == 0
+    assert lab_regrade(students=("ann",), add="-50", reason="late") == 0
     assert exported() == ["Lab 1 final (2)", "20", "10", "0"]
 
 
@@ -239,7 +243,7 @@ def test_a_dry_run_warns_if_the_time_limit_is_too_short(capsys, seconds, warns):
 def test_the_median_leaves_out_missing_students(capsys):
     right(Path("class/bob"))
     lab_grade()
-    lab_regrade(students=("bob",), add=-1, reason="late")
+    lab_regrade(students=("bob",), add="-1", reason="late")
     lab_grade()
     assert "median 99.5" in capsys.readouterr().out
     assert ">99.5<" in (OUT / "index.html").read_text()
@@ -260,7 +264,7 @@ def test_a_full_disk_stops_the_grading_and_costs_no_points(monkeypatch):
     )
     with pytest.raises(BadUsage, match="the disk is full"):
         lab_grade()
-    assert "bob" not in Journal(inherited_course(), OUT).grades
+    assert "bob" not in open_journal(inherited_course(), OUT).grades
     assert not run.exists(), "its results would be taken over"
     assert lab_grade() == 0
     assert (events(OUT, "began"), points()["bob"]) == (["ann", "bob", "bob"], 100)
@@ -303,7 +307,7 @@ def test_work_that_waits_for_its_tests_needs_attention(monkeypatch, capsys):
     lab_grade()
     monkeypatch.setattr(grader, "RunningJob", Mock(side_effect=KeyboardInterrupt))
     assert late_work("bob") == 130
-    assert lab_regrade(students=("ann",), add=-1, reason="late") == 3
+    assert lab_regrade(students=("ann",), add="-1", reason="late") == 3
     assert "No grade yet: bob: some tests are still to run" in capsys.readouterr().out
     assert points() == {"ann": 99, "bob": None, "cem": 0}
 
@@ -353,7 +357,7 @@ def test_a_wrong_row_of_corrections_changes_no_grade(row, complaint):
     Path("late.csv").write_text(f"student,add,reason\nann,-1,late\n{row}\n")
     with pytest.raises(BadUsage, match=complaint):
         lab_regrade(corrections=Path("late.csv"))
-    assert Journal(inherited_course(), OUT).grades["ann"].total == 100
+    assert open_journal(inherited_course(), OUT).grades["ann"].total == 100
 
 
 @pytest.mark.parametrize("cause", ["", "not loaded"])

@@ -4,13 +4,13 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from labs.course import read_course
 from labs.grade.ledger import compute_grades, finality
 from labs.grade.ledger import grades as shapes
 from labs.grade.ledger.compute_grades import GradingStage, Ledger
 from labs.grade.ledger.facts import (
     Adjustment,
     Corrected,
-    Graded,
     GradingSettings,
     HandedIn,
     JournalHeader,
@@ -20,7 +20,9 @@ from labs.grade.ledger.facts import (
 )
 from labs.grade.ledger.facts import Tested as Ran  # pytest would take this name for a class of tests
 from labs.grade.ledger.grades import Correction, Grade
+from labs.grade.upgrade import open_journal
 from labs.scoring.results import Attempt, result_with_status
+from labs.support import jsonlines
 
 WORK = Work("x", "x", "x", "class/x", "digest")
 HIDDEN = "/staff/test_hidden.py::test_h"
@@ -194,17 +196,22 @@ def test_a_correction_keeps_its_share_and_outlives_the_work():
     assert (came.total, came.remarks) == (9, "handed in late; corrected by -1 point: late")
 
 
-def test_a_stored_grade_of_a_release_is_computed_again_as_it_was():
+def with_whole_grades(folder, first_line, *grades):
+    jsonlines.write(folder / "journal.jsonl", [first_line, *({"event": "graded", "grade": each} for each in grades)])
+    return open_journal(read_course(""), folder).ledger
+
+
+def test_a_stored_grade_of_a_release_is_computed_again_as_it_was(tmp_path):
     old = replace(grade(entry("a", 2), entry("b", 0)), digest="d", note="slow; a link", remark="a link", team="red")
     old = replace(old, corrections=[Correction(-0.5, "late")], points=1.5, before=2, version="v", late=True)
-    facts = Ledger().after(header("a", "b"), Graded(old, 0.0))
+    facts = with_whole_grades(tmp_path, header("a", "b"), old)
     assert (replace(final(facts), hand_ins=[]), any(due(facts).values())) == (old, False)
 
 
-def test_files_that_staff_corrected_in_a_release_still_belong_to_the_same_work():
+def test_files_that_staff_corrected_in_a_release_still_belong_to_the_same_work(tmp_path):
     first = replace(grade(entry("a", 0)), digest="handed in")
     second = replace(grade(replace(entry("a", 2), before=0)), digest="corrected", before=0)
-    came = compute_grades.grade(Ledger().after(header("a"), Graded(first, 0.0), Graded(second, 0.0)), "x")
+    came = compute_grades.grade(with_whole_grades(tmp_path, header("a"), first, second), "x")
     assert (came.digest, came.total) == ("handed in", 2)
 
 

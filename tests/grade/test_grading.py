@@ -12,8 +12,9 @@ from xml.etree import ElementTree
 
 import pytest
 
-from labs.grade.grade_command import _make_folder
-from labs.grade.ledger.journal import locked
+from labs.course import inherited_course
+from labs.grade.folder_access import locked, writing
+from labs.grade.upgrade import open_journal
 from tests.commands import LIMIT, ROOT, lab, python
 from tests.grade.classes import (
     QUICK,
@@ -190,7 +191,8 @@ def test_a_folder_with_other_files_is_refused_as_output(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_git_ignores_the_output_folder(tmp_path: Path) -> None:
     subprocess.run(["git", "init", "--quiet", tmp_path], check=True)
-    _make_folder(tmp_path / "grades", [])
+    with writing(new := open_journal(inherited_course(), tmp_path / "grades")):
+        new.save()
     (tmp_path / "grades" / "results.json").touch()
     done = subprocess.run(["git", "status", "--short"], cwd=tmp_path, capture_output=True, text=True, check=True)
     assert done.stdout == ""

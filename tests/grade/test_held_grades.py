@@ -13,13 +13,12 @@ from msgspec.structs import replace
 from labs import starter
 from labs.catalogue.selection import catalogue
 from labs.course import editions, read_course
-from labs.grade import missing_labs
 from labs.grade.ledger import points_scale
 from labs.grade.ledger.grades import test_grades as results_of
-from labs.grade.ledger.journal import resume_course
 from labs.grade.output import summary
-from labs.grade.running import grader
+from labs.grade.running import grader, missing_labs
 from labs.grade.running.job import GradingResult
+from labs.grade.upgrade import open_journal
 from labs.support.files import copy_all
 from tests.grade.classes import events
 from tests.grade.office import GOOD, NAMES, OUT, claim, column, edit_journal, imported, write
@@ -75,7 +74,7 @@ def test_a_folder_from_another_checkout_gets_the_edition_of_this_one(office):
     file = Path("out/journal.jsonl")
     file.write_text(file.read_text().replace(str(ours), str(theirs)))
     with patch.dict(os.environ):
-        assert resume_course(Path("out")).file == ours
+        assert open_journal(read_course(""), Path("out"), resumes_course=True).course.file == ours
 
 
 def test_one_odd_claim_neither_stops_the_class_nor_chooses_rules(office):

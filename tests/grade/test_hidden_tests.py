@@ -10,9 +10,9 @@ import pytest
 
 from labs.catalogue.selection import catalogue
 from labs.course import inherited_course
-from labs.grade.ledger.journal import Journal
 from labs.grade.running import dask_cluster
 from labs.grade.running.job import GradingJob
+from labs.grade.upgrade import open_journal
 from labs.sandbox.limits import Limits
 from labs.scoring.results import ATTEMPTS_FILE, read_attempts
 from tests.commands import lab
@@ -107,8 +107,9 @@ def test_a_corrected_hidden_test_is_run_again(graded: Path) -> None:
 def test_a_copied_folder_uses_its_own_hidden_tests_or_those_that_staff_name(graded: Path, tmp_path: Path) -> None:
     copy = shutil.copytree(graded.parent, tmp_path / "copy")
     for named, place in ((None, copy / "hidden"), (tmp_path / "new", tmp_path / "new"), (None, tmp_path / "new")):
-        journal = Journal(inherited_course(), copy / "out", named)
-        journal.add_places()
+        journal = open_journal(inherited_course(), copy / "out", named)
+        journal.note_places()
+        journal.save()
         assert journal.grades["alice"].tests[1].id == f"{place}/test_more.py::test_hidden"
         assert journal.grades["alice"].total == results(graded)["alice"]["points"]
 

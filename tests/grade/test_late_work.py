@@ -102,7 +102,6 @@ def test_a_refused_call_is_not_remembered(office, monkeypatch):
     monkeypatch.setattr(grader.Grader, "_why_one_by_one", refuse)
     with pytest.raises(BadUsage):
         hand_in(office, "class/ann", WEAK, f"--seconds 1 --roster list.csv {DUE}")
-    shutil.rmtree("out/hand-ins")
     assert {file: file.read_bytes() for file in Path("out").rglob("*") if file.is_file()} == before
 
 

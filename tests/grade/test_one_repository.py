@@ -13,13 +13,11 @@ from labs.archives import lab_search, unpacking
 from labs.course import choices, inherited_course
 from labs.course.submission import packages
 from labs.grade.intake.student_entry import StudentEntry
-from labs.grade.ledger.compute_grades import Ledger
-from labs.grade.ledger.journal import Journal
-from labs.grade.running.copy_submissions import import_submission
-from labs.grade.running.known_hand_ins import KnownHandIns
+from labs.grade.upgrade import open_journal
 from labs.support.exit_status import BadUsage
 from labs.update.release import CHECKSUM_FILE, write_checksums
 from tests.commands import lab
+from tests.grade.classes import examined
 from tests.grade.office import DUE, GOOD, OUT, WEAK, Code, column, totals, write
 from tests.grade.test_times import commit
 
@@ -59,7 +57,7 @@ def switch_off(package):
 
 
 def journal():
-    return Journal(inherited_course(), Path("out"))
+    return open_journal(inherited_course(), Path("out"))
 
 
 @pytest.mark.slow
@@ -255,8 +253,8 @@ def test_a_switch_to_the_given_lab_2_or_back_changes_lab_3_but_not_lab_2(tmp_pat
     def last_changes(day):
         """Commit on this day. Return the days on which labs 2 and 3 have last changed."""
         commit(top, f"2026-03-0{day}T10:00Z")
-        known = [KnownHandIns(Ledger(), tmp_path / "out", [lab], [entry]) for lab in (own.name, "lab3_shardkv")]
-        times = [import_submission(inherited_course(), entry, each.out, each).commit for each in known]
+
+        times = [examined(entry, tmp_path / "out", [lab]).commit for lab in (own.name, "lab3_shardkv")]
         return [datetime.fromisoformat(time).day for time in times]
 
     hand_out(top)

@@ -2,13 +2,12 @@
 
 from pathlib import Path
 
-import msgspec
 import pytest
 
+from labs.grade import upgrade
 from labs.grade.intake import downloads, platforms
 from labs.grade.intake.platforms.download_format import DownloadFormat, DownloadPart, LatenessSource
 from labs.grade.intake.platforms.record import Platform
-from labs.grade.ledger.facts import Work
 from tests.commands import python
 from tests.grade.office import DUE, GOOD, OUT, WEAK, column, write
 
@@ -56,5 +55,5 @@ def test_the_journal_remembers_that_a_platform_marks_late_work(office, monkeypat
 
 @pytest.mark.parametrize(("platform", "marks_late"), [("Canvas", True), ("Moodle", False), ("", False), (None, False)])
 def test_work_in_an_earlier_journal_keeps_the_rule_of_its_platform(platform, marks_late):
-    line = msgspec.json.encode({"id": "a", "name": "a", "folder": "a", "source": "", "platform": platform})
-    assert msgspec.json.decode(line, type=Work).platform_marks_late is marks_late
+    work = {"id": "a", "name": "a", "folder": "a", "source": "", "platform": platform}
+    assert upgrade._work(work).platform_marks_late is marks_late

@@ -23,11 +23,12 @@ from labs.course.version_hash import suite_version, version
 from labs.grade.intake import find_submissions
 from labs.grade.ledger.compute_grades import GradingStage, Ledger, PlannedRun
 from labs.grade.ledger.facts import GradingSettings, HandedIn, JournalHeader, Work
-from labs.grade.ledger.journal import GradingStarted, Journal, now
+from labs.grade.ledger.journal import GradingStarted, now
 from labs.grade.output import result_files
 from labs.grade.running.grader import Grader, GradingResources
 from labs.grade.running.job import GradingResult
 from labs.grade.student_lookup import NameResolver
+from labs.grade.upgrade import open_journal
 from labs.runner.retries import REQUIRED_PASSES
 from labs.sandbox.limits import Limits
 from labs.sandbox.policy import Sandbox
@@ -103,12 +104,12 @@ def test_a_test_that_no_longer_exists_keeps_its_result(graded, tmp_path):
 def test_no_grade_changes_if_a_submission_no_longer_loads(graded, file, text, options, reason):
     correct_bob(graded)
     (graded / "submissions/alice" / file).write_text(text)
-    before = Journal(inherited_course(), graded).grades, results(graded)
+    before = open_journal(inherited_course(), graded).grades, results(graded)
     done = lab("regrade", graded, "-k", "waits_for_ack", *options, status=2)
     assert "loaded before and no longer do: alice\n" in done.stderr
     assert reason in done.stderr
-    assert (Journal(inherited_course(), graded).grades, results(graded)) == before
-    assert not Journal(inherited_course(), graded).begun, "the next regrade would take over the failures"
+    assert (open_journal(inherited_course(), graded).grades, results(graded)) == before
+    assert not open_journal(inherited_course(), graded).begun, "the next regrade would take over the failures"
 
 
 @pytest.mark.slow
@@ -279,7 +280,7 @@ def test_nothing_runs_if_no_test_matches(graded: Path) -> None:
         (("--student", "bob", "--add", "5"), "needs all of"),
         (("--add", "5", "--reason", "x"), "needs all of"),
         (("--student", "bob", "--add", "nan", "--reason", "x"), "needs a number of points, got nan"),
-        (("--student", "bob", "--add", "5", "--reason", "x", "-k", "ack"), "runs no tests"),
+        (("--student", "bob", "--add", "5", "--reason", "x", "-k", "ack"), "--add does not go with -k"),
         (("--limits", "memory=1GiB", "--no-sandbox"), "leave out --no-sandbox"),
     ],
 )
@@ -306,8 +307,7 @@ def new_grader(out: Path, tests=(A_TEST,), reference=None) -> Grader:
     ledger = Ledger(JournalHeader(GradingSettings((), None, False, "all", 1.0, reference), list(tests), 0.0))
     ledger.note(HandedIn([WORK], 0.0))
     return Grader(
-        out,
-        Journal(inherited_course(), out),
+        open_journal(inherited_course(), out),
         GradingResources(seconds=100.0),
         Mock(ledger=ledger, save=Mock(return_value=[])),
     )
@@ -342,9 +342,9 @@ def test_other_users_cannot_read_the_file_for_gradescope(tmp_path: Path) -> None
 def find_again(out: Path, *sources: Path) -> set[Path]:
     """Find submissions as `lab grade` does. Return the files that a later call would close to the servers."""
     out.mkdir(exist_ok=True)
-    Journal(inherited_course(), out).add_sources(
-        find_submissions.real_paths(sources, find_submissions.find(inherited_course(), sources, None))
-    )
+    journal = open_journal(inherited_course(), out)
+    journal.note_sources(find_submissions.real_paths(sources, find_submissions.find(inherited_course(), sources, None)))
+    journal.save()
     return set(new_grader(out)._handed_in())
 
 
@@ -399,7 +399,7 @@ def test_the_text_of_hidden_tests_decides_whether_a_run_is_continued(tmp_path, t
     hidden.write_text(text)
     os.utime(hidden, (now() + seconds, now() + seconds))
     later = new_grader(tmp_path, [test])
-    later._journal.add(started)
+    later._journal.note(started)
     assert later._earlier_runs("eve", "digest") == ([tmp_path / "public"] if is_continued else [])
 
 
@@ -411,7 +411,7 @@ def test_temporary_files_and_a_second_installation_of_the_reference_are_secret(
     sandbox = Mock()
     monkeypatch.setattr(Sandbox, "prepare", lambda *_: sandbox)
     grader = new_grader(tmp_path)
-    grader._plan = GradingResources(limits=Limits())
+    grader._resources = GradingResources(limits=Limits())
     grader._why_one_by_one()
     assert {tmp_path / "lab1_pbservice", Path(tempfile.gettempdir())} <= set(sandbox.check_secret.call_args.args)
 

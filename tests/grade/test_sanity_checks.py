@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from labs.grade import grade_command
+from labs.grade import plan
 from labs.support.exit_status import BadUsage
 from tests.grade import platforms
 from tests.grade.office import DUE, GOOD, OUT, WEAK, column, hand_in, totals, write
@@ -195,7 +195,7 @@ def test_days_late_are_listed_even_if_they_cost_no_points(office):
 def test_the_changes_of_a_killed_command_are_listed_by_the_next(office, monkeypatch):
     hand_in(office, attempt("class", "ann", 4), GOOD, DUE)
     with monkeypatch.context() as killed:
-        killed.setattr(grade_command, "publish", lambda *_: 0)
+        killed.setattr(plan, "publish", lambda *_: 0)
         office.run(f"grade class {OUT} --due 2026-03-21")
     assert "ann: from 8 to 10" in office.lab(f"grade class {OUT} --due 2026-03-21")
 

@@ -1,6 +1,5 @@
 """Numbers from staff never count twice, and are never replaced, without a question."""
 
-import json
 import re
 from pathlib import Path
 
@@ -8,10 +7,10 @@ import pytest
 from msgspec.structs import replace
 
 from labs.course import read_course
-from labs.grade.ledger.facts import Graded
 from labs.grade.ledger.grades import Correction
-from labs.grade.ledger.journal import Journal
+from labs.grade.upgrade import open_journal
 from labs.support import jsonlines
+from tests.grade.classes import journal
 from tests.grade.office import DUE, GOOD, OUT, WEAK, Code, column, hand_in, imported
 
 ANN = "regrade out --student ann"
@@ -147,13 +146,13 @@ def test_a_journal_with_whole_grades_gets_both_questions(office):
     grades = []
     for code in (WEAK, GOOD):
         hand_in(office, "class/ann", code)
-        grades.append(Journal(read_course(""), Path("out")).grades["ann"])
+        grades.append(open_journal(read_course(""), Path("out")).grades["ann"])
     file = Path("out/journal.jsonl")
-    header = next(line for line in file.read_text().splitlines() if json.loads(line)["event"] == "opened")
-    file.write_text(f"{header}\n")
+    header = next(event for event in journal(file.parent) if event["event"] == "opened")
+    jsonlines.write(file, [header])
     for grade in grades:
         corrected = replace(grade, points=grade.total + 1, corrections=[Correction(1, "appeal")])
-        jsonlines.append(file, Graded(corrected, 1.0))
+        jsonlines.append(file, {"event": "graded", "grade": corrected, "time": 1.0})
     answer(office, office.run("grade --out out")[1], "to remove it")
     grade_with_cell(office, 8, 3)
     grade_with_cell(office, 7)

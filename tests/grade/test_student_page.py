@@ -116,7 +116,7 @@ def test_a_page_is_drawn_again_only_after_a_change(tmp_path):
         for points in (1, 1, 2):
             result_files.write_student(tmp_path, grade("ann", points))
         assert page.call_count == 2
-        with patch.object(student_page, "_code_digest", return_value=b"another release"):
+        with patch.object(student_page, "code_digest", return_value=b"another release"):
             result_files.write_student(tmp_path, grade("ann", 2))
         assert page.call_count == 3
 

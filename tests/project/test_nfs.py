@@ -14,7 +14,7 @@ import pytest
 from common.disk import DiskFailed
 from common.storage import FileDisk
 from labs.building import build_cache
-from labs.grade.ledger.journal import locked
+from labs.grade.folder_access import locked
 from labs.support import disk_space, files, paths
 from labs.support.exit_status import BadUsage
 from labs.support.run_folders import Run, RunLock

@@ -15,7 +15,7 @@ import pytest
 from labs.archives import unpacking
 from labs.course import read_course
 from labs.grade.ledger.export_history import CellComparison, CellHistory, ExportedGrade
-from labs.grade.ledger.journal import Journal
+from labs.grade.upgrade import open_journal
 from labs.handout import handout
 from labs.scoring.results import read_attempts
 from labs.starter import update
@@ -382,7 +382,7 @@ def test_a_trace_keeps_the_data_of_its_events(files_since_0_7, run):
 
 
 def test_a_journal_keeps_its_exports_and_the_decisions_of_staff(files_since_0_7):
-    assert Journal(read_course(""), files_since_0_7 / "exports").cells == {
+    assert open_journal(read_course(""), files_since_0_7 / "exports").cells == {
         "101": CellHistory(exports=(ExportedGrade(points=2, max_points=2, number=10),)),
         "102": CellHistory(decided=CellComparison("Grade", listed=7, computed=10), keeps=True),
     }

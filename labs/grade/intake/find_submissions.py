@@ -33,7 +33,7 @@ from labs.support.paths import root
 from labs.support.text import printable_filename, printable_line
 from labs.update.release import CHECKSUM_FILE, HARNESS_PATHS
 
-__all__ = ["StudentEntry", "find", "print_by_team", "real_paths", "repositories"]
+__all__ = ["StudentEntry", "find", "lines_by_team", "real_paths", "repositories"]
 
 SUBMISSION_MARKERS: Final = (CONFIG_FILE, "roles.py", CHECKSUM_FILE)
 """A folder that contains one of these files has a lab directly in it."""
@@ -67,18 +67,19 @@ def find(
         raise BadUsage("expected submissions: folders, archives, a folder that holds them, or --roster FILE")
     entries = sorted(_without_links(list(_unique(entries))), key=lambda entry: entry.id)
     # Staff can correct refused work before the tests run.
-    print_by_team(((each.id, each.team, each.refused) for each in entries if each.refused), " is not graded: ")
-    print_by_team((each.id, each.team, each.remark) for each in entries if each.remark and not each.refused)
+    lines = lines_by_team(((each.id, each.team, each.refused) for each in entries if each.refused), " is not graded: ")
+    lines += lines_by_team((each.id, each.team, each.remark) for each in entries if each.remark and not each.refused)
+    for line in lines:
+        print(printable_line(line))
     return entries
 
 
-def print_by_team(lines: Iterable[tuple[str, str, str]], separator: str = ": ") -> None:
-    """Print lines about students, each given as id, team and text. Members with the same text share one line."""
+def lines_by_team(lines: Iterable[tuple[str, str, str]], separator: str = ": ") -> list[str]:
+    """Return lines about students, each given as id, team and text. Members with the same text share one line."""
     students: dict[tuple[str, str, str], list[str]] = {}
     for student, team, text in lines:
         students.setdefault(("" if team else student, team, text), []).append(student)
-    for (_, _, text), names in students.items():
-        print(printable_line(f"{', '.join(names)}{separator}{text}"))
+    return [f"{', '.join(names)}{separator}{text}" for (_, _, text), names in students.items()]
 
 
 def real_paths(sources: Sequence[Path], entries: Sequence[StudentEntry]) -> Iterator[Path]:

@@ -71,13 +71,12 @@ class Memory(msgspec.Struct):
     """What further tables have added to the newest roster. The key is its `checksum`, as lines mean nothing without."""
 
 
-def read(tables: JoinedTables, out: Path, works: Mapping[str, Work], sources: Sequence[Path] = ()) -> Roster:
-    """Read a new roster, and add the columns that only the earlier lists of the folder `out` had. Raises `BadUsage`.
+def read(tables: JoinedTables, earlier: Memory, sources: Sequence[Path] = ()) -> Roster:
+    """Read a new roster, and add the columns that only the `earlier` lists had. Raises `BadUsage`.
 
-    `works` is the work of each student in that folder. If a command names `sources`, it is not about other places, so
-    the paths from earlier lists that lead elsewhere are left out.
+    If a command names `sources`, it is not about other places, so the earlier paths that lead elsewhere are left out.
     """
-    return _completed(_with_cells(roster.read(tables.file), tables.added), remember(out, works), sources)
+    return _completed(_with_cells(roster.read(tables.file), tables.added), earlier, sources)
 
 
 def read_copy(out: Path, sources: Sequence[Path] = ()) -> Roster:

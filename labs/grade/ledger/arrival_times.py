@@ -19,7 +19,7 @@ class ArrivalEvidence(NamedTuple):
     """The time that staff have named, or ""."""
     hints: TimeHints
     found_at: float
-    """When a command first saw the hand-in, in seconds since 1970. 0 if an earlier release did not record that."""
+    """When a command first saw the hand-in, in seconds since 1970. 0 if that is unknown."""
     came_first: bool
     """Whether it came with the folder's first `lab grade`."""
     trusts_list: bool
@@ -60,8 +60,8 @@ def arrival(evidence: ArrivalEvidence, deadline: Deadline, extension: Extension 
         return Arrival(source="it was here before the due date", days_late=0)
     if doubt := next(_doubts(work, hints, deadline, extension), None):
         return doubt
-    if work.platform is None:
-        return Arrival(doubt="is from an earlier release, and has no time. Grading its download again may be enough")
+    if work.unknown_origin:
+        return Arrival(doubt=f"{work.unknown_origin}, and has no time. Grading its download again may be enough")
     if work.platform_marks_late:
         source = f"assumed to be on time, because {work.platform} has not marked it"
         return Arrival(source=source, days_late=0, is_assumed=True)

@@ -35,19 +35,18 @@ from labs.grade.ledger.facts import (
     Corrected,
     DatesChanged,
     Deadline,
+    DeclaredFinal,
     Dropped,
-    ExportedEarlier,
     Extension,
     Fact,
     GradebookCompared,
-    Graded,
     HandedIn,
     JournalHeader,
     Published,
     ReferenceAdded,
     Regraded,
-    Rescaled,
     SetAside,
+    TakenOver,
     Tested,
     TimeHints,
     Withdrawn,
@@ -173,20 +172,17 @@ class Ledger:
                 self.compared = fact
             case Accepted():
                 self._accept(fact)
-            case ExportedEarlier():
-                self._note_earlier_exports(fact)
+            case DeclaredFinal():
+                for name in fact.points.keys() & self.students.keys():
+                    self.students[name].declared_final = self.students[name].work.content, fact.points[name]
             case GradebookCompared():
                 self.gradebook_questions = fact.questions
             case Published():
                 self.published = fact
             case ReferenceAdded():
                 self._add_reference(set(fact.labs), set(fact.digests))
-            case Graded():
-                self._take_apart(fact.grade)
-            case Rescaled():
-                self.header = fact.header
-                for old in fact.grades:
-                    self._take_apart(old)
+            case TakenOver():
+                self._take_over(fact)
 
     def history(self, name: str) -> tuple[Work, ...]:
         """Return the hand-ins of a student. A new student has none."""
@@ -196,8 +192,8 @@ class Ledger:
         """Return the number of a hand-in among those of its student, or 0 if it is new."""
         return counted_hand_in.number_of(work, self.history(work.id))
 
-    def members(self, team: str | None) -> tuple[str, ...]:
-        """Return the students of a team. There are none for "" and None."""
+    def members(self, team: str) -> tuple[str, ...]:
+        """Return the students of a team. There are none for ""."""
         if not team:
             return ()
         return tuple(name for name, each in self.students.items() if each.work.team == team and not each.dropped)
@@ -225,15 +221,8 @@ class Ledger:
         self.accepted_missing_labs |= set(fact.missing_labs)
         with self._saving_old_points(self.students if fact.times else ()):
             self.trusts_listed_times |= fact.times
-        for name in fact.zeros:
-            self.students[name].accept(["zero"])
         for name in fact.questions.keys() & self.students.keys():
             self.students[name].accept(fact.questions[name])
-
-    def _note_earlier_exports(self, fact: ExportedEarlier) -> None:
-        for name in fact.points.keys() & self.students.keys():
-            student = self.students[name]
-            student.exported_earlier = student.work.content, fact.points[name]
 
     def _add_reference(self, labs: set[str], affected: set[str]) -> None:
         assert self.header
@@ -243,7 +232,7 @@ class Ledger:
             }
             if student.work.digest in affected:
                 student.last_grade = grade(self, name) or student.last_grade
-                student.results = student.legacy_grade = None
+                student.results = student.stated = None
         settings = replace(self.header.settings, reference=",".join(sorted(self.references | labs)))
         self.header = replace(self.header, settings=settings)
 
@@ -253,7 +242,7 @@ class Ledger:
             self.deadline = deadline
         self.first_due = self.first_due or deadline.due
         for student in self.students.values():
-            student.legacy_grade = None
+            student.stated = None
 
     def _add_results(self, fact: Tested) -> None:
         for name in fact.students:
@@ -266,8 +255,7 @@ class Ledger:
             if (earlier := student.inactive_results.get(digest)) and not fact.replaces_verdicts:
                 new = merge_results.with_earlier_verdicts(new, earlier)
             student.results = merge_results.continued(student.results, new)
-            student.legacy_grade = None
-            student.check_old_choice()
+            student.stated = None
 
     def _take(self, work: Work, time: float, is_chosen: bool = False) -> Student:
         student = self.students.setdefault(work.id, Student(work))
@@ -379,24 +367,23 @@ class Ledger:
             if name in fact.results or fact.header:
                 student.remember_share(old_grade)
                 student.before = self._shown_points(old_grade)
-                student.legacy_grade = None
+                student.stated = None
 
     def _correct(self, adjustments: Collection[Adjustment], confirms: bool) -> None:
         old_grades = {each.student: grade(self, each.student) for each in adjustments}
         general_reasons = self._reasons_for_tested_work(adjustments)
         for adjustment in adjustments:
             student, old_grade = self.students[adjustment.student], old_grades[adjustment.student]
-            team = adjustment.team if adjustment.team is not None else self._team_in(adjustments, adjustment)
             if old_grade and old_grade.penalty:
                 student.reasons_given_while_late |= {adjustment.reason}
             earlier = student.adjustments.get(adjustment.reason, replace(adjustment, points=0))
-            with_members = replace(adjustment, team=team, members=self.members(team))
+            with_members = replace(adjustment, members=self.members(adjustment.team))
             student.adjustments = {**student.adjustments, adjustment.reason: with_members}
             if old_grade and (confirms or not _is_repeated(earlier, adjustment)):
                 student.corrected_grades = {**student.corrected_grades, adjustment.reason: old_grade}
                 student.note_grading_by_hand(adjustment, is_general=reason_key(adjustment.reason) in general_reasons)
             if adjustment.amount != earlier.amount:
-                student.legacy_grade = None
+                student.stated = None
                 student.before = self._shown_points(old_grade)
 
     def _reasons_for_tested_work(self, adjustments: Collection[Adjustment]) -> set[str]:
@@ -408,47 +395,14 @@ class Ledger:
                 reasons.add(reason_key(adjustment.reason))
         return reasons
 
-    def _team_in(self, adjustments: Collection[Adjustment], adjustment: Adjustment) -> str:
-        """Return the student's team if all its members got this correction, or else "".
-
-        Earlier releases did not record the team for which staff made a correction.
-        """
-        team = self.students[adjustment.student].work.team
-        members = self.members(team)
-        all_got_it = all(replace(adjustment, student=name) in adjustments for name in members)
-        return team if len(members) > 1 and all_got_it else ""
-
-    def _take_apart(self, old: Grade) -> None:
-        """Split a grade that an earlier release has stored into work, results and corrections."""
-        assert self.header, "a journal begins with its scale"
-        note = old.note.removesuffix(old.remark).removesuffix("; ")
-        known = self.students.get(old.id)
-        is_regraded = any(test.before is not None for test in old.tests)
-        digest = old.digest
-        if known and is_regraded and known.work.digest and known.work.source == old.source:
-            digest = known.work.digest  # a regrade stored the hash of the copy, which staff may have corrected
-        refused = note if old.outcome == "refused" and not digest else ""
-        unmatched = old.unmatched or "has no row for" in refused  # the first releases have only this text
-        work = Work(
-            old.id, old.name, old.folder, old.source, digest, refused, old.remark, old.late, old.team, unmatched
-        )
-        tests = rescale(old.tests, self.header.catalogue, self.header.settings.policy)
-        results = WorkResults(
-            old.outcome, note, tests, old.seconds, old.began, old.slot, old.version, old.missing_layers
-        )
-        maximum = max_points(tests)
-        adjustments = {each.reason: Adjustment(old.id, each.reason, each.points, maximum) for each in old.corrections}
-        student = self._take(work, 0.0)
-        student.results = replace(results, repeated=True)
-        for reason, adjustment in adjustments.items():
-            if not _is_repeated(student.adjustments.get(reason), adjustment):
-                corrected = replace(old, tests=tests, max_points=maximum, digest=digest)
-                student.corrected_grades = {**student.corrected_grades, reason: corrected}
-        student.adjustments = adjustments
-        student.before = old.before
-        student.legacy_grade = old
-        student.remember_share(replace(old, digest=digest))
-        student.check_old_choice()
+    def _take_over(self, fact: TakenOver) -> None:
+        student = self._take(fact.work, 0.0)
+        new = [each.reason for each in fact.adjustments if not _is_repeated(student.adjustments.get(each.reason), each)]
+        student.adjustments = {each.reason: each for each in fact.adjustments}
+        student.results, student.before, student.stated = fact.results, fact.before, fact.stated
+        taken = grade_so_far(self, fact.work.id)
+        student.corrected_grades = {**student.corrected_grades, **dict.fromkeys(new, taken)}
+        student.remember_share(taken)
 
 
 def _is_repeated(earlier: Adjustment | None, new: Adjustment) -> bool:
@@ -591,9 +545,9 @@ def grade_so_far(ledger: Ledger, name: str) -> Grade:
     days = arrival(ledger, student, student.number).days_late if work.digest else None
     penalty = deadlines.penalty(days, ledger.deadline, points(tests), maximum)
     before = student.before
-    if legacy := student.legacy_grade:
+    if stated := student.stated:
         total = points(tests, [*corrections, penalty] if penalty else corrections)
-        before = before if (legacy.points, legacy.max_points) == (total, maximum) else legacy.points
+        before = before if (stated.points, stated.max_points) == (total, maximum) else stated.points
     note = results.note.removesuffix(work.remark).removesuffix("; ")
     return Grade(
         id=work.id,

@@ -29,10 +29,10 @@ SAME_FILES: Final = Objection("has the same files")
 
 
 def are_same(one: Work, other: Work) -> bool:
-    """Whether nothing tells two hand-ins apart. Earlier releases did not record what the platform said."""
+    """Whether nothing tells two hand-ins apart."""
     if one.content != other.content:
         return False
-    if one.platform is None or other.platform is None:
+    if one.unknown_origin or other.unknown_origin:
         return True
     return (one.attempt, one.time) == (other.attempt, other.time)
 
@@ -48,8 +48,7 @@ def number_of(work: Work, history: Sequence[Work]) -> int:
 def as_known(work: Work, history: Sequence[Work]) -> Work:
     """Return `work` without its time and attempt number if the history has it in that form, and otherwise unchanged.
 
-    An earlier release may have been unable to read the time in the name of a hand-in, and recorded it without one. The
-    same hand-in must not look new only because we can read its time now.
+    A hand-in must not look new only because the time in its name could not be read when it was first found.
     """
     timeless = replace(work, attempt=0, time="")
     is_known = work.part and any(each.part == work.part and are_same(each, timeless) for each in history)

@@ -1,7 +1,6 @@
 """The facts of an output folder: what was handed in, what the tests gave, and what staff decided.
 
-Each fact is one line of the journal. No fact contains a grade, except those that earlier releases wrote.
-`compute_grades` computes the grades, and `finality` decides which are final.
+The journal stores them. `compute_grades` computes the grades, and `finality` decides which are final.
 """
 
 import unicodedata
@@ -10,6 +9,7 @@ from pathlib import PurePath
 
 import msgspec
 
+from labs.grade.ledger.export_history import ExportedGrade
 from labs.grade.ledger.grades import Grade, Outcome, Question, TestGrade
 from labs.sandbox.layers import LayerName
 from labs.scoring.pass_rate import Policy
@@ -39,6 +39,13 @@ class Selection(msgspec.Struct, frozen=True):
     only: tuple[str, ...] = ()
     """If it is not empty, only these suites and tests are selected. A test is written as `suite::name`."""
     original: bool = False
+    is_inferred: bool = False
+    """Whether it was inferred from the graded tests, so that we do not know what staff have typed."""
+
+    @property
+    def targets(self) -> tuple[str, ...]:
+        """The values of `--lab`, as far as they are known."""
+        return () if self.is_inferred else self.labs
 
 
 class Work(msgspec.Struct, frozen=True):
@@ -60,8 +67,8 @@ class Work(msgspec.Struct, frozen=True):
     """Why this work may no longer be the one that counts, or ""."""
     by: str = ""
     """In a team, the id of the member who handed it in. "" if this is not known."""
-    platform: str | None = None
-    """The platform from which it was downloaded, such as "Canvas", or "". None in journals of earlier releases."""
+    platform: str = ""
+    """The platform from which it was downloaded, such as "Canvas", or ""."""
     attempt: int = 0
     """The number that the platform gave this upload. A later attempt has a greater one. 0 if there is none."""
     time: str = ""
@@ -74,11 +81,11 @@ class Work(msgspec.Struct, frozen=True):
     dated: str = ""
     """The time that staff gave with `--handed-in` when they first graded this work, or ""."""
     other_labs: tuple[str, ...] | None = None
-    """Like `labs`, for the packages that are not graded in this folder. None in journals of earlier releases."""
+    """Like `labs`, for the packages that are not graded in this folder. If it is None, see `has_other_lab`."""
     team_from: str = ""
     """The platform that named the student's team, if this work came another way, such as by mail. Otherwise ""."""
     fingerprint: str = ""
-    platform_marks_late: bool | None = None
+    platform_marks_late: bool = False
     """Whether the platform marks all late work, so that work without the mark is assumed to be on time."""
     choices: str = ""
     """What the submission claims about the choices of its handout (`labs.course.choices`), or ""."""
@@ -87,14 +94,12 @@ class Work(msgspec.Struct, frozen=True):
     parts: tuple[str, ...] = ()
     """All its names in the download, if it has several. `part` is the longest."""
     is_stray: bool = False
-
-    def __post_init__(self) -> None:
-        # Journals of earlier releases lack this field. Of the platforms that they can name, only one marks late work.
-        if self.platform_marks_late is None:
-            msgspec.structs.force_setattr(self, "platform_marks_late", self.platform == "Canvas")
-        # They lack `is_stray`, too, and say it only in words.
-        if self.unmatched and ("has no row for" in self.refused or "fit this submission" in self.refused):
-            msgspec.structs.force_setattr(self, "is_stray", True)
+    unknown_origin: str = ""
+    """If we do not know its platform, attempt and time: the words that say why, after "the attempt". Otherwise ""."""
+    has_stored_files: bool = True
+    """Whether the folder has kept its files, even if it does not count."""
+    awaits_time_hints: bool = False
+    """Whether it was graded without a look at its `TimeHints`. They must not change its grade without a question."""
 
     @property
     def label(self) -> str:
@@ -108,7 +113,7 @@ class Work(msgspec.Struct, frozen=True):
         """The platform whose download has named the team, such as Gradescope. "" if the team is from the roster."""
         is_named_after_hand_in = bool(self.team) and self.team == self.part
         if is_named_after_hand_in:
-            return self.platform or ""
+            return self.platform
         return self.team_from
 
     @property
@@ -162,7 +167,7 @@ class TimeHints(msgspec.Struct, frozen=True, omit_defaults=True):
     commit: str = ""
     """The time of the last commit."""
     in_download: str = ""
-    """The time in the download, if the hand-in was recorded without it because an earlier release could not read it."""
+    """The time in the download, if the hand-in was first recorded without it."""
     unreadable: str = ""
     """Describes a source of the time that we cannot read, such as the last commit."""
     unreadable_in_list: str = ""
@@ -193,11 +198,11 @@ class WorkResults(msgspec.Struct, frozen=True):
     repeated: bool = False
     """Whether the tests without a verdict have already run a second time."""
     digest: str = ""
-    """The hash of the files that were tested, with any edits by staff. "" in earlier releases."""
+    """The hash of the files that were tested, with any edits by staff, or "" if it is unknown."""
 
     @property
     def suite_versions(self) -> set[str]:
-        """The versions of the suites that were tested. Earlier releases recorded only that of the whole course."""
+        """The versions of the suites that were tested, or else that of the whole course."""
         return {test.suite_version or self.version for test in self.tests}
 
 
@@ -209,8 +214,8 @@ class Adjustment(msgspec.Struct, frozen=True):
     points: Points
     out_of: Points
     """The maximum that `points` refers to. So a correction keeps its share when the maximum changes."""
-    team: str | None = None
-    """The team for which staff have made it, or "". None in earlier releases."""
+    team: str = ""
+    """The team for which staff have made it, or ""."""
     members: tuple[str, ...] = ()
     """The members of this team when the correction was made. The ledger fills them in."""
 
@@ -243,8 +248,7 @@ class JournalHeader(msgspec.Struct, tag="opened", tag_field="event"):
     catalogue: list[Attempt]
     """The tests, each with an empty result. All grades use these tests, points and essential marks."""
     time: float
-    selection: Selection | None = None
-    """None in the folders of releases that did not record it."""
+    selection: Selection = Selection(())
     course: str = ""
     """The file of `--course`, if there was one."""
 
@@ -283,8 +287,7 @@ class Deadline(msgspec.Struct, frozen=True, tag="deadline", tag_field="event"):
     """The share of the maximum that each day late costs, such as 0.1 for 10%."""
     max_late_days: int | None = msgspec.field(default=None, name="most_days")
     points: float = 0.0
-    """The points that each day late costs, if staff gave the penalty in points. Earlier releases stored only `penalty`.
-    """
+    """The points that each day late costs, if staff gave the penalty in points."""
     is_of_earned: bool = False
     """Whether `penalty` is a share of the points that the work has earned in the tests, instead of the maximum."""
 
@@ -309,8 +312,6 @@ class Collected(msgspec.Struct, tag="collected", tag_field="event"):
     """A `lab grade` has looked for work. This fact has the hints about times and the extensions that it found."""
 
     time: float
-    is_whole_class: bool = False
-    """Up to 0.9.0: whether the command found the work of most students. Only `labs.grade.upgrade` reads it."""
     hints: dict[str, dict[int, TimeHints]] = msgspec.field(default_factory=dict, name="clues")
     """By student, and by the number of the hand-in."""
     extensions: dict[str, ListedExtension] = {}
@@ -330,7 +331,7 @@ class Tested(msgspec.Struct, tag="tested", tag_field="event"):
     results: WorkResults
     time: float
     replaces_verdicts: bool = False
-    """Whether a test without a verdict loses its earlier one, as it did up to 0.9.0."""
+    """Whether a test without a verdict loses its earlier one."""
 
 
 class Regraded(msgspec.Struct, tag="regraded", tag_field="event"):
@@ -373,7 +374,7 @@ class Mismatch(msgspec.Struct, frozen=True, omit_defaults=True):
 class Compared(msgspec.Struct, tag="compared", tag_field="event"):
     """All hand-ins were compared with the choices of staff. This replaces the previous comparison.
 
-    Autograders and earlier releases do not record this fact. Without it, no work is held.
+    Autograders do not record this fact. Without it, no work is held.
     """
 
     settings: dict[str, str]
@@ -389,16 +390,14 @@ class Accepted(msgspec.Struct, tag="accepted", tag_field="event", omit_defaults=
 
     differences: list[str] = []
     missing_labs: list[str] = []
-    zeros: list[str] = []
-    """Up to 0.9.0: the students for whom the question with the key "zero" is settled."""
     times: bool = False
     """Whether the times in rosters count even if they do not fit their late marks."""
     questions: dict[str, list[str]] = {}
     """By student, the keys of the questions that are settled for the current work."""
 
 
-class ExportedEarlier(msgspec.Struct, tag="exported earlier", tag_field="event"):
-    """An earlier release has exported these grades. They stay final until they change, whatever is asked about them."""
+class DeclaredFinal(msgspec.Struct, tag="exported earlier", tag_field="event"):
+    """These grades are final until they change, whatever is asked about them."""
 
     points: dict[str, Points]
 
@@ -425,18 +424,15 @@ class ReferenceAdded(msgspec.Struct, tag="reference", tag_field="event"):
     """The hand-ins that need one of them. They lose their results, and so are tested again."""
 
 
-class Graded(msgspec.Struct, tag="graded", tag_field="event"):
-    """A whole grade, as earlier releases stored it. `compute_grades` splits it into work, results and corrections."""
+class TakenOver(msgspec.Struct, tag="taken over", tag_field="event"):
+    """A student has this work, these results and these corrections, in place of all earlier ones."""
 
-    grade: Grade
-    time: float
-
-
-class Rescaled(msgspec.Struct, tag="rescaled", tag_field="event"):
-    """A new scale with all grades, as earlier releases stored it."""
-
-    header: JournalHeader
-    grades: list[Grade]
+    work: Work
+    results: WorkResults
+    adjustments: list[Adjustment]
+    before: Points | None
+    stated: ExportedGrade
+    """The points that staff were told for them."""
 
 
 Fact = (
@@ -453,10 +449,9 @@ Fact = (
     | Corrected
     | Compared
     | Accepted
-    | ExportedEarlier
+    | DeclaredFinal
     | GradebookCompared
     | Published
     | ReferenceAdded
-    | Graded
-    | Rescaled
+    | TakenOver
 )

@@ -1,8 +1,8 @@
 """Decide which grades are final. This module has no clock and no IO.
 
 Invariant: a grade has points only if its work was found, each test has a verdict, these are the tests of the rest of
-the class, and no other question about it is open. Or else staff have accepted it as it is, or an earlier release has
-exported it. Every file, page and line reads `Grade.points` and `Grade.questions` from here, and decides nothing itself.
+the class, and no other question about it is open. Or else staff have accepted it as it is, or it is `DeclaredFinal`.
+Every file, page and line reads `Grade.points` and `Grade.questions` from here, and decides nothing itself.
 """
 
 from collections.abc import Collection, Iterable
@@ -46,7 +46,7 @@ def grades(ledger: Ledger, now: float) -> dict[str, Grade]:
             questions.append(ledger.gradebook_questions[name])
         content, total = student.work.content, grade.total
         questions = [each for each in questions if (content, each.key) not in student.accepted]
-        if not grade.is_stray and (not questions or student.exported_earlier == (content, total)):
+        if not grade.is_stray and (not questions or student.declared_final == (content, total)):
             grade.points = total
         grade.questions = [] if grade.dropped else questions
     return grades

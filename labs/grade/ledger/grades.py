@@ -72,7 +72,7 @@ class TestGrade(TestResult, kw_only=True):
     before: Points | None = None
     """The points before the latest `lab regrade`, if it ran this test. Otherwise None."""
     setup: RunSetup | None = None
-    """None if no job was started for the test, and in results of earlier releases."""
+    """None if no job was started for the test, or if it is unknown."""
     search: str = ""
     """The command that looks for a failing seed, or "" if the simulation cannot help."""
     report: str = ""
@@ -82,7 +82,7 @@ class TestGrade(TestResult, kw_only=True):
     rules: list[str] = msgspec.field(default_factory=list)
     """If the test failed: the rules that the failed check is about, one line for each."""
     suite_version: str = ""
-    """The hash of its suite's tests and the harness (`labs.course.version_hash`). "" in results of earlier releases."""
+    """The hash of its suite's tests and the harness (`labs.course.version_hash`). "" if it is unknown."""
     version: str = ""
     """The hash of this test and its helpers, without the harness. "" if it is unknown."""
 
@@ -320,7 +320,7 @@ class Grade(msgspec.Struct, kw_only=True):
     """Whether the student has left the roster."""
     hand_ins: list[HandIn] = []
     questions: list[Question] = []
-    """Why the grade is pending. A grade that an earlier release has exported is final despite its questions."""
+    """Why the grade is pending. Only a grade that is `DeclaredFinal` has both points and questions."""
     tests: list[TestGrade]
 
     @property

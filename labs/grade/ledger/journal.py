@@ -1,33 +1,38 @@
 """The journal of an output folder: its facts, and a few notes about each `lab grade` and `lab regrade`.
 
 All other files are made from the journal. Lines are only added, and each is on the disk before the grader continues. So
-after a grader was killed, the next one continues after the last complete line, and no finished result is lost.
+after a grader was killed, the next one continues after the last complete line, and no finished result is lost. Events
+that belong together share a line, so that either all of them count or none.
 """
 
-import fcntl
 import os
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
-from itertools import takewhile
+from functools import cached_property
 from pathlib import Path
 from typing import Final
 
 import msgspec
 
-from labs.catalogue.discovery import current_id
-from labs.course import ENVIRONMENT_VARIABLE, Course, activate_course
-from labs.grade.ledger import compute_grades, journal_format
+from labs.course import ENVIRONMENT_VARIABLE, Course
+from labs.grade.ledger import compute_grades
 from labs.grade.ledger.export_history import CellHistory, ExportedGrade
-from labs.grade.ledger.facts import Fact, Graded, JournalHeader, ReferenceAdded, Regraded, Rescaled, Tested
-from labs.grade.ledger.grades import RETRY_OUTCOMES, Grade, GradingStats, TestGrade, is_hidden
-from labs.grade.ledger.grading_paths import GradingPaths
-from labs.grade.ledger.journal_format import JournalFormat
-from labs.scoring.results import Attempt
-from labs.support import disk_space, file_locks, jsonlines, paths
-from labs.support.exit_status import BadUsage
+from labs.grade.ledger.facts import Fact, JournalHeader, ReferenceAdded, Regraded, TakenOver, Tested
+from labs.grade.ledger.grades import RETRY_OUTCOMES, Grade, GradingStats, TestGrade
+from labs.grade.ledger.grading_paths import GradingPaths, hidden_folder
+from labs.support import jsonlines
 
 JOURNAL_FILE: Final = "journal.jsonl"
+FORMAT: Final = 3
+"""Increase it when an event changes its meaning, and convert the lines of the old format in `labs.grade.upgrade`."""
+
+
+class JournalFormat(msgspec.Struct, tag="format", tag_field="event", omit_defaults=True):
+    """The lines from here on have this format. The other fields are for `labs.grade.upgrade`."""
+
+    number: int
+    hidden_digest: str = ""
+    versions: dict[str, str] = {}
 
 
 class ColumnChosen(msgspec.Struct, tag="column", tag_field="event"):
@@ -61,7 +66,7 @@ class GradingStarted(msgspec.Struct, tag="began", tag_field="event"):
     """The folder of the run, relative to the output folder, or "" if it ran on another machine."""
     time: float
     version: str = ""
-    """The versions of the graded suites. Earlier releases recorded that of the whole course."""
+    """The versions of the graded suites."""
     hidden: str = ""
     """A digest of the hidden tests, or "" if there are none."""
 
@@ -84,6 +89,12 @@ class ChangesListed(msgspec.Struct, tag="listed", tag_field="event"):
 
     If a command is killed before it writes this mark, the next command lists those changes.
     """
+
+
+class GradesShown(msgspec.Struct, tag="shown", tag_field="event"):
+    """Staff may have seen these grades, although no `ChangesListed` follows them."""
+
+    grades: dict[str, ExportedGrade]
 
 
 class CellsChanged(msgspec.Struct, tag="cells", tag_field="event"):
@@ -112,20 +123,31 @@ JournalNote = (
     | RunsDiscarded
     | GradingTime
     | ChangesListed
+    | GradesShown
     | CellsChanged
     | GradingPaths
 )
 JournalEvent = Fact | JournalNote
 
 
-class Journal:
-    """All events in an output folder, from the current command and all earlier ones."""
+class Batch(msgspec.Struct, tag="batch", tag_field="event"):
+    """A line with several events."""
 
-    def __init__(self, course: Course, folder: Path, hidden: Path | None = None) -> None:
-        """`hidden` is the new place of the folder's hidden tests, if staff have named one."""
+    events: list[JournalEvent]
+
+
+class Journal:
+    """All events in an output folder, from the current command and all earlier ones. `open_journal` reads one."""
+
+    def __init__(self, course: Course, folder: Path, events: Sequence[JournalEvent] = ()) -> None:
+        """Replay the `events` that the folder has. Raises `KeyError` if one names a student whom the others lack."""
         self.course = course
         self.folder = folder
-        self._file = folder / JOURNAL_FILE
+        self.size = 0
+        """The size that the file has unless another command has written to it."""
+        self.removed: set[str] = set()
+        """The ids of the tests that were graded here, and that no longer exist."""
+        self._unsaved: list[JournalEvent] = []
         self.ledger = compute_grades.Ledger()
         self.column: str | None = None
         self.limits = LimitsChosen(None, None)
@@ -138,66 +160,37 @@ class Journal:
         self.runs: dict[str, int] = {}
         """The number of runs of each submission."""
         self.grading_stats: list[GradingStats] = []
-        self._ids: dict[str, str | None] = {}
-        """The current id of each test in the file, or None if the test no longer exists."""
         self._is_listed = False
         """Whether staff have seen the grades that follow from the newest fact."""
         self._cells: dict[str, CellHistory] | None = None
         """None until the first export is recorded."""
-        self.earlier_events = events = _events(self._file)
-        self._places = _places(events)
-        self._hidden = str(hidden.resolve()) if hidden else self._places.seen_from(folder).hidden
-        self._unwritten: list[JournalEvent] = []
-        """The events that go into the file before the first new one."""
-        self.is_from_earlier_release = bool(events) and not any(isinstance(each, JournalFormat) for each in events)
-        self._read_format(events)
+        self._events = events
+        self._places = last_places(events)
         marks = (number for number, event in enumerate(events) if isinstance(event, ChangesListed))
         last_mark = max(marks, default=len(events))
-        self._replay(events[:last_mark])
+        for event in events[:last_mark]:
+            self._note(event)
         self.last_listed = self.ledger.after()
         """The ledger as it was when staff last saw the grades."""
-        self._replay(events[last_mark:])
+        for event in events[last_mark:]:
+            self._note(event)
         self.at_start = self.ledger.after()
         """The ledger as it was before the current command."""
         self.cells_at_start = self._cells
+        self.earlier_commands = len(self.grading_stats)
+        """How many of the `grading_stats` are not those of the current command."""
         self.was_listed = self._is_listed
         """Whether staff had seen the grades of `at_start`. They have not if the last command was killed."""
 
-    def _read_format(self, events: list[JournalEvent]) -> None:
-        """Add to the events of earlier releases what those did not record."""
-        earlier = list(takewhile(lambda event: not isinstance(event, JournalFormat), events))
-        format_ = next((event for event in events if isinstance(event, JournalFormat)), None)
-        if format_ is None:
-            tested = (test for event in earlier for tests in _results_in(event).values() for test in tests)
-            format_ = journal_format.for_earlier_journal(self.course, self._hidden, self._places.hidden, tested)
-            self._unwritten.append(format_)
-        elif format_.number > journal_format.NUMBER:
-            raise BadUsage(f"{self._file} is from a newer release. Update this installation")
-        hidden_digest = ""
-        for event in earlier:
-            if isinstance(event, GradingStarted):
-                hidden_digest = event.hidden
-            elif isinstance(event, Tested | Regraded):
-                event.replaces_verdicts = True
-                for tests in _results_in(event).values():
-                    format_.add_versions(tests, hidden_digest)
-
-    def upgrade(self, events: Sequence[JournalEvent]) -> None:
-        """Add events that describe what an earlier release has left. They are written with the first new event."""
-        self._unwritten[:0] = events  # the format comes last, so that an interrupted upgrade is repeated
+    def assume(self, events: Sequence[JournalEvent]) -> None:
+        """Add events as if they had always been there. They are saved with the first new event."""
+        self._unsaved += [*events, ChangesListed()] if self._is_listed else events
         for event in events:
             if isinstance(event, Fact):
                 for ledger in (self.ledger, self.last_listed, self.at_start):
                     ledger.note(event)
             else:
                 self._note(event)
-
-    def _replay(self, events: list[JournalEvent]) -> None:
-        try:
-            for event in events:
-                self._note(self._with_current_ids(event))
-        except KeyError as error:
-            raise _damaged(self._file, f"it names {error}, whose work it lacks") from None
 
     @property
     def header(self) -> JournalHeader | None:
@@ -212,79 +205,60 @@ class Journal:
     @property
     def cells(self) -> dict[str, CellHistory]:
         """What is known about each student's cell in the gradebook."""
-        return _unrecorded_exports(self.earlier_events) if self._cells is None else self._cells
+        return self._shown_grades if self._cells is None else self._cells
 
-    def add_cells(self, cells: Mapping[str, CellHistory]) -> None:
-        """Record those of these histories that have changed."""
+    @cached_property
+    def _shown_grades(self) -> dict[str, CellHistory]:
+        """Take each grade that staff have seen as exported: without a roster, they copy it from `grades.csv`."""
+        cells: dict[str, CellHistory] = {}
+        for name, export in _shown(self._events):
+            cells[name] = cells.get(name, CellHistory()).after_export(export)
+        return cells
+
+    def note_cells(self, cells: Mapping[str, CellHistory]) -> None:
+        """Note those of these histories that have changed."""
         known = self._cells or {}
         changed = {name: cell for name, cell in cells.items() if cell != known.get(name)}
         if changed or self._cells is None:
-            self.add(CellsChanged(changed))
+            self.note(CellsChanged(changed))
 
-    @property
-    def removed(self) -> set[str]:
-        """The ids of the tests that an earlier release has graded here, and that no longer exist."""
-        graded = self.header.settings.tests if self.header else ()
-        return {test for test in graded if test in self._ids and self._ids[test] is None}
-
-    def _with_current_ids(self, event: JournalEvent) -> JournalEvent:
-        """Update the ids of tests that have moved to another file since the event was written."""
-        match event:
-            case JournalHeader():
-                self._ids = {test.test: self._current_id(test) for test in event.catalogue}
-                if event.selection and event.selection.hidden:
-                    event.selection = msgspec.structs.replace(event.selection, hidden=self._hidden)
-                for test in event.catalogue:
-                    test.test = self._ids[test.test] or test.test
-                tests = tuple(self._ids.get(old) or old for old in event.settings.tests)
-                event.settings = msgspec.structs.replace(event.settings, tests=tests)
-            case Rescaled() | Regraded() if event.header:
-                self._with_current_ids(event.header)
-        for results in _results_in(event).values():
-            for result in results:
-                result.id = self._ids.get(result.id) or self._moved(result.id)
-        return event
-
-    def _current_id(self, test: Attempt) -> str | None:
-        """Return today's id of a test, or None if it no longer exists."""
-        return self._moved(test.test) if is_hidden(test.test) else current_id(self.course, test.test, test.suite)
-
-    def _moved(self, test: str) -> str:
-        """Return the id that a hidden test has in today's folder of hidden tests. Other ids stay as they are."""
-        if is_hidden(test) and self._hidden:
-            return f"{self._hidden}/{test.rpartition('/')[2]}"
-        return test
-
-    def add_places(self) -> None:
-        """Record where the course and the hidden tests are now, so that later commands find them."""
+    def note_places(self) -> None:
+        """Note where the course and the hidden tests are now, so that later commands find them."""
         assert self.header
-        places = GradingPaths(
-            str(self._file.parent.resolve()), os.environ.get(ENVIRONMENT_VARIABLE, ""), _hidden_of(self.header)
-        )
+        course = os.environ.get(ENVIRONMENT_VARIABLE, "")
+        places = GradingPaths(str(self.folder.resolve()), course, hidden_folder(self.header))
         if (places.course or places.hidden or self._places.course) and places != self._places:
-            self.add(places)
+            self.note(places)
 
-    def add(self, event: JournalEvent) -> None:
-        """Add an event, and wait until it is on the disk."""
-        while self._unwritten:
-            jsonlines.append(self._file, self._unwritten.pop(0))
-        jsonlines.append(self._file, event, fsync=True)
-        self._note(event)
+    def note_sources(self, sources: Iterable[Path]) -> None:
+        """Note those of these folders and archives that are new."""
+        if new := set(sources) - self.sources:
+            self.note(SourcesFound(sorted(map(os.fsencode, new)), now()))
+
+    def note(self, *events: JournalEvent) -> None:
+        """Add events, but only in memory."""
+        self._unsaved += events
+        for event in events:
+            self._note(event)
+
+    def save(self, *events: JournalEvent) -> None:
+        """Write these events and all noted ones as one line, and wait until it is on the disk."""
+        file = self.folder / JOURNAL_FILE
+        if line := [*self._unsaved, *events]:
+            jsonlines.append(file, line[0] if len(line) == 1 else Batch(line), fsync=True)
+            self._unsaved, self.size = [], file.stat().st_size
+        for event in events:
+            self._note(event)
 
     def mark_as_listed(self) -> None:
         """Record that staff have seen today's grades."""
-        if self._unwritten or not self._is_listed:
-            self.add(ChangesListed())
-
-    def add_sources(self, sources: Iterable[Path]) -> None:
-        """Record those of these folders and archives that are new."""
-        if new := set(sources) - self.sources:
-            self.add(SourcesFound(sorted(map(os.fsencode, new)), now()))
+        if not self._is_listed:
+            self.save(ChangesListed())
 
     def _note(self, event: JournalEvent) -> None:
         match event:
-            case GradingPaths() | JournalFormat():
-                pass  # these are read before all other events
+            case GradingPaths() | JournalFormat() | GradesShown():
+                pass  # these are read apart from the other events
             case RosterUsed():
                 self.used_rosters.append(event)
             case ChangesListed():
@@ -308,139 +282,55 @@ class Journal:
                 self._is_listed = False
                 self.ledger.note(event)
                 # An interrupted run may have failed for lack of a reference solution.
-                self._end_runs(list(self.begun) if isinstance(event, ReferenceAdded) else _results_in(event))
+                self._end_runs(list(self.begun) if isinstance(event, ReferenceAdded) else results_in(event))
 
     def _end_runs(self, students: Iterable[str]) -> None:
         for name in students:
             self.begun.pop(name, None)
 
 
-def _results_in(event: JournalEvent) -> dict[str, list[TestGrade]]:
+def results_in(event: JournalEvent) -> dict[str, list[TestGrade]]:
     """Return the results of tests that an event has for each student."""
     match event:
         case Tested():
             return dict.fromkeys(event.students, event.results.tests)
         case Regraded():
             return {name: results.tests for name, results in event.results.items()}
-        case Graded():
-            return {event.grade.id: event.grade.tests}
-        case Rescaled():
-            return {grade.id: grade.tests for grade in event.grades}
+        case TakenOver():
+            return {event.work.id: event.results.tests}
     return {}
 
 
-def _unrecorded_exports(events: list[JournalEvent]) -> dict[str, CellHistory]:
-    """Take each grade that staff have seen as exported.
-
-    Earlier releases did not record their exports. And without a roster, staff copy the numbers of `grades.csv`.
-    """
-    cells: dict[str, CellHistory] = {}
-    for grade in _published_grades(events):
-        if grade.outcome not in (*RETRY_OUTCOMES, "held"):
-            export = ExportedGrade(grade.total if grade.points is None else grade.points, grade.max_points)
-            cells[grade.id] = cells.get(grade.id, CellHistory()).after_export(export)
-    return cells
+def exports(grades: Iterable[Grade]) -> dict[str, ExportedGrade]:
+    """Return the numbers that staff would copy into a gradebook from these grades."""
+    judged = (grade for grade in grades if grade.outcome not in (*RETRY_OUTCOMES, "held"))
+    return {each.id: ExportedGrade(each.points or each.total, each.max_points) for each in judged}
 
 
-def _published_grades(events: list[JournalEvent]) -> Iterator[Grade]:
+def _shown(events: Iterable[JournalEvent]) -> Iterator[tuple[str, ExportedGrade]]:
     """Yield the grades at the end of each command, oldest first."""
     ledger = compute_grades.Ledger()
-    has_marks = False
     for event in [*events, ChangesListed()]:
         if isinstance(event, ChangesListed):
-            has_marks = True
-            yield from compute_grades.grades(ledger).values()
+            yield from exports(compute_grades.grades(ledger).values()).items()
+        elif isinstance(event, GradesShown):
+            yield from event.grades.items()
         elif isinstance(event, Fact):
             ledger.note(event)
-            # The releases without `other_labs` did not mark the end of a command, so any fact may have been its last.
-            if not has_marks and any(work.other_labs is None for work in ledger.works.values()):
-                affected = ledger.of(_results_in(event)) if isinstance(event, Tested | Graded) else ledger
-                for name, grade in compute_grades.grades(affected).items():
-                    yield ledger.students[name].legacy_grade or grade
-                    yield grade
 
 
-def resume_course(folder: Path) -> Course | None:
-    """Choose the course with which a folder was graded, if any, unless the user has named one. Raises `BadUsage`."""
-    if os.environ.get(ENVIRONMENT_VARIABLE):
-        return None
-    file = _places(_events(folder / JOURNAL_FILE)).seen_from(folder).course
-    file = _todays_edition(Path(file)) or file  # a colleague may have graded it from another checkout
-    if file and not os.path.isfile(file):
-        raise BadUsage(f"{folder} was graded with {file}, which is gone. Name its new location with --course")
-    return activate_course(Path(file)) if file else None
-
-
-def _todays_edition(file: Path) -> str:
-    """If `file` is an edition's course file in another installation, return its path in ours. Otherwise return ""."""
-    for edition in paths.editions():
-        if edition.parts[-3:] == file.parts[-3:]:
-            return str(edition)
-    return ""
-
-
-def _damaged(file: Path, why: str) -> BadUsage:
-    return BadUsage(f"{file} has lost lines: {why}. Restore it from a backup, or grade the class into another --out")
-
-
-def _events(file: Path) -> list[JournalEvent]:
-    """Return the complete lines of a journal, or [] if there is none. Raises `BadUsage`."""
-    try:
-        events: list[JournalEvent] = jsonlines.read(file, JournalEvent) if file.is_file() else []  # type: ignore[arg-type]
-    except msgspec.MsgspecError as error:
-        raise BadUsage(f"{file} is not a journal that this version can read: {error}") from None
-    first = next((event for event in events if isinstance(event, Fact)), None)
-    if first and not isinstance(first, JournalHeader):
-        raise _damaged(file, "it does not begin with its tests")
-    return events
-
-
-def _places(events: Iterable[JournalEvent]) -> GradingPaths:
+def last_places(events: Iterable[object]) -> GradingPaths:
     """Return the places that the newest of these events have recorded."""
     places = GradingPaths()
     for event in events:
-        header = event.header if isinstance(event, Rescaled | Regraded) else event
+        header = event.header if isinstance(event, Regraded) else event
         if isinstance(header, JournalHeader):
-            places = GradingPaths(places.out, header.course, _hidden_of(header))
+            places = GradingPaths(places.out, header.course, hidden_folder(header))
         if isinstance(event, GradingPaths):
             places = event
     return places
 
 
-def _hidden_of(header: JournalHeader) -> str:
-    """Return the folder of the hidden tests, or "" if there is none."""
-    for test in header.catalogue:
-        if is_hidden(test.test):
-            return os.path.dirname(test.test)
-    if header.selection and header.selection.hidden:
-        return header.selection.hidden
-    return ""
-
-
 def now() -> float:
     """Return the time in seconds since 1970."""
     return round(time.time(), 3)
-
-
-@contextmanager
-def locked(folder: Path) -> Iterator[None]:
-    """Lock the output folder, so that no other command writes to it.
-
-    Raises `BadUsage` if it is already locked or cannot be locked, or if the disk becomes full.
-    """
-    with file_locks.lock_file(folder / ".lock") as lock:
-        try:
-            has_locks = file_locks.lock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            raise BadUsage(f"another lab grade works in {folder}: wait for it, or use another folder") from None
-        if not has_locks:
-            raise BadUsage(f"cannot lock {folder}, because its file system has no locks. Use a folder on a local disk")
-        try:
-            yield
-        except OSError as error:
-            if error.errno not in disk_space.DISK_FULL_ERRNOS:
-                raise
-            raise BadUsage(
-                f"{disk_space.problem(error.errno)}, so the grading in {folder} has stopped. This costs nobody points. "
-                "Free some space, and run the same command again"
-            ) from None

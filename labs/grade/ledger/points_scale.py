@@ -9,16 +9,17 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from labs.archives import unpacking
 from labs.catalogue.selection import catalogue
 from labs.course import ENVIRONMENT_VARIABLE, Course
 from labs.grade.ledger.facts import GradingSettings, JournalHeader, Selection
 from labs.grade.ledger.grades import catalogue_points, is_hidden, points_text
 from labs.grade.ledger.journal import now
-from labs.grade.ledger.old_suites import RELEASED_SIZES
 from labs.grade.ledger.suggested_commands import CommandBuilder
 from labs.scoring.results import Attempt, Points
 from labs.support import shell_words
 from labs.support.exit_status import BadUsage
+from labs.support.files import glob_files
 from labs.support.moved_names import FORMER_TITLES
 from labs.support.paths import display_path, root
 from labs.support.text import pluralize
@@ -30,12 +31,12 @@ def selected(course: Course, selection: Selection) -> list[Attempt]:
     tests = catalogue(course, (*selection.labs, *hidden), selection.keyword, selection.original)
     if not selection.only:
         return tests
-    return [test for test in tests if test.suite in selection.only or _name(test) in selection.only]
+    return [test for test in tests if test.suite in selection.only or short_name(test) in selection.only]
 
 
 def current_header(course: Course, stored: JournalHeader, hidden: Path | None = None) -> JournalHeader:
     """Return the header of a folder with today's tests and points, and these hidden tests. Raises `BadUsage`."""
-    selection = stored.selection or _inferred(stored.catalogue)
+    selection = replace(stored.selection, is_inferred=False)
     if hidden:
         selection = replace(selection, hidden=str(hidden.resolve()))
     tests = selected(course, selection)
@@ -45,36 +46,20 @@ def current_header(course: Course, stored: JournalHeader, hidden: Path | None = 
     return JournalHeader(settings, tests, now(), selection, os.environ.get(ENVIRONMENT_VARIABLE, ""))
 
 
-def _inferred(tests: list[Attempt]) -> Selection:
-    """Infer the selection from the tests of a folder, because earlier releases did not record it.
-
-    A suite that has the size of a released one was selected as a whole. Of any other suite, only these tests were.
-    """
-    whole_suites = []
-    for suite, points_by_size in RELEASED_SIZES.items():
-        public = [test for test in tests if test.suite == suite and not is_hidden(test.test)]
-        if len(public) >= max(points_by_size) or points_by_size.get(len(public)) == catalogue_points(public):
-            whole_suites.append(suite)
-    single_tests = [_name(test) for test in tests if test.suite not in whole_suites]
-    hidden_tests = [test.test for test in tests if is_hidden(test.test)]
-    hidden = str(Path(hidden_tests[0]).parent) if hidden_tests else None
-    suites = tuple(dict.fromkeys(test.suite for test in tests))
-    return Selection(suites, keyword=None, hidden=hidden, only=(*whole_suites, *single_tests))
-
-
-def _name(test: Attempt) -> str:
+def short_name(test: Attempt) -> str:
+    """Return the name of a test in `Selection.only`."""
     return f"{test.suite}::{test.test.rpartition('::')[2]}"
 
 
-def check_same(course: Course, stored: JournalHeader, asked: JournalHeader, commands: CommandBuilder) -> None:
+def check_same(course: Course, stored: JournalHeader, asked: JournalHeader, commands: CommandBuilder) -> str:
     """Raise `BadUsage` unless the header that a command has `asked` for has the tests and options of the `stored` one.
 
-    If the selection is the same, but its tests or points have changed since, only print a note.
+    If the selection is the same, but its tests or points have changed since, return a note. Otherwise return "".
     """
     settings, out = asked.settings, commands.out
     if _selects_the_same(course, stored, asked):
         settings = replace(settings, tests=stored.settings.tests)
-    hidden = asked.selection.hidden if asked.selection else None
+    hidden = asked.selection.hidden
     had_hidden_tests = any(is_hidden(test) for test in stored.settings.tests)
     if stored.settings != settings and hidden and not had_hidden_tests:
         again = commands.regrade(f"--tests {shell_words.quote(display_path(Path(hidden)))}")
@@ -84,17 +69,22 @@ def check_same(course: Course, stored: JournalHeader, asked: JournalHeader, comm
             f"the submissions in {out} are graded by other tests or options "
             f"({_differences(stored.settings, settings)}): use the same again, or another --out"
         )
-    if differ(stored, asked):
-        print(outdated_scale_message(stored, commands))
+    return outdated_scale_message(stored, commands) if differ(stored, asked) else ""
 
 
 def _selects_the_same(course: Course, stored: JournalHeader, asked: JournalHeader) -> bool:
     old, new = set(stored.settings.tests), set(asked.settings.tests)
-    if old == new or (stored.selection and stored.selection == asked.selection):
+    if old == new or stored.selection == asked.selection:
         return True
-    if stored.selection is None and asked.selection and asked.selection.keyword and old < new:
-        return True  # earlier releases did not record their -k, and it may match more tests today
+    if stored.selection.is_inferred and asked.selection.keyword and old < new:
+        return True  # this may be the folder's own -k, which matches more tests today
     return new == set(current_header(course, stored).settings.tests)
+
+
+def packages(course: Course, header: JournalHeader) -> set[str]:
+    """Return the packages whose tests a folder has."""
+    suites = [course.suite_named(name) for name in {test.suite for test in header.catalogue}]
+    return {suite.package for suite in suites if suite}
 
 
 def differ(one: JournalHeader, other: JournalHeader) -> bool:
@@ -127,11 +117,10 @@ def name(course: Course, header: JournalHeader) -> str:
     This name decides which column of the roster gets the points. So if only a part of a lab was graded, the name
     must differ from that of the whole lab.
     """
-    selection, tests = header.selection or Selection(()), header.catalogue
-    targets = selection.labs
+    targets, tests = header.selection.targets, header.catalogue
     if _selects_part_or_rule(targets, tests) or any(target in course.settings.checkpoints for target in targets):
         return " ".join(targets)
-    partial_labs = _partly_graded_labs(course, selection, tests)
+    partial_labs = _partly_graded_labs(course, targets, tests)
     names = " ".join(dict.fromkeys(test.suite if test.lab in partial_labs else test.lab for test in tests))
     return " ".join(targets) if names in partial_labs else names  # a suite may have the name of its lab
 
@@ -144,7 +133,7 @@ def _selects_part_or_rule(targets: Iterable[str], tests: list[Attempt]) -> bool:
     return bool(endings - titles - names - {""})
 
 
-def _partly_graded_labs(course: Course, selection: Selection, tests: list[Attempt]) -> set[str]:
+def _partly_graded_labs(course: Course, targets: tuple[str, ...], tests: list[Attempt]) -> set[str]:
     """Return the labs of these tests that may have been selected only in part."""
     labs = {test.lab for test in tests}
     suites = {test.suite for test in tests}
@@ -155,8 +144,8 @@ def _partly_graded_labs(course: Course, selection: Selection, tests: list[Attemp
     names_of_whole_labs = set(course.packages)
     for lab in course.labs:
         names_of_whole_labs.update(lab.names)
-    if not names_of_whole_labs.issuperset(selection.labs):
-        partial |= labs - set(selection.labs)
+    if not names_of_whole_labs.issuperset(targets):
+        partial |= labs - set(targets)
     return partial
 
 
@@ -174,6 +163,14 @@ def hidden_files(course: Course, folder: Path | None) -> list[str]:
     if not all(is_hidden(course.id_of_file(file)) for file in files):
         raise BadUsage(f"{folder} has the public tests of a lab. Leave out --tests, or name a folder with other tests")
     return [str(file) for file in files]
+
+
+def hidden_digest(folders: Iterable[Path], place: str = "") -> str:
+    """Return a digest of the Python files in these folders, or "". It depends on their `place`, if they have moved."""
+    files: dict[Path, Path] = {}
+    for folder in folders:
+        files |= {Path(place or folder, name): file for name, file in glob_files(folder, ["*.py"]).items()}
+    return unpacking.checksum(files) if files else ""
 
 
 def check_hidden(course: Course, tests: Iterable[Attempt]) -> None:

@@ -133,7 +133,7 @@ def _choice(key: str, text: str, student: Student, numbers: list[int]) -> Questi
     answers = [_answer(f"to keep attempt {student.number}", student, f"--choose {student.number}")]
     for number in numbers:
         work = student.history[number - 1]
-        if work.platform is None:  # an earlier release may not have kept its files
+        if not work.has_stored_files:
             text += f". To choose attempt {number}, first grade {work.source} again"
         else:
             answers.append(_answer(f"to let attempt {number} count", student, f"--choose {number}"))
@@ -170,7 +170,7 @@ def _about_time(ledger: Ledger, student: Student) -> Iterator[Question]:
 def _last_with_time(ledger: Ledger, student: Student) -> int:
     """Return the number of the last earlier hand-in that could count and whose lateness is known, or 0."""
     for number in reversed(_alternatives(ledger, student)):
-        is_stored = student.history[number - 1].platform is not None
+        is_stored = student.history[number - 1].has_stored_files
         is_known = compute_grades.arrival(ledger, student, number).days_late is not None
         if number < student.number and is_stored and is_known:
             return number

@@ -4,6 +4,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 
 from labs.grade.ledger import counted_hand_in
+from labs.grade.ledger.export_history import ExportedGrade
 from labs.grade.ledger.facts import Adjustment, Extension, ListedExtension, TimeHints, Work, WorkResults
 from labs.grade.ledger.grades import Grade, TestGrade, points
 from labs.scoring.results import Points
@@ -23,8 +24,8 @@ class Student:
     """The highest share of the maximum that earlier results have given, by the digest of the work."""
     before: Points | None = None
     """The points before the last regrade or correction."""
-    legacy_grade: Grade | None = None
-    """The grade that an earlier release stored, until its results or corrections change."""
+    stated: ExportedGrade | None = None
+    """`TakenOver.stated`, until the results or the corrections change."""
     history: tuple[Work, ...] = ()
     """All hand-ins, in the order in which they were found. They are numbered from 1."""
     last_work_by_source: Mapping[str, Work] = field(default_factory=dict)
@@ -55,8 +56,8 @@ class Student:
     """The reasons of the corrections that staff made while the work had a penalty for days late."""
     accepted: frozenset[tuple[tuple[str, str], str]] = frozenset()
     """The questions that staff have settled by accepting the grade, each as `Work.content` and `Question.key`."""
-    exported_earlier: tuple[tuple[str, str], Points] | None = None
-    """The `Work.content` and the points of the grade that an earlier release has exported."""
+    declared_final: tuple[tuple[str, str], Points] | None = None
+    """The `Work.content` and the points of a grade that is `DeclaredFinal`."""
     graded_by_hand: Mapping[str, tuple[str, str]] = field(default_factory=dict)
     """The `Work.content` of the hand-in for which staff have given points with a correction, by its reason."""
     dropped: bool = False
@@ -116,27 +117,15 @@ class Student:
         """Let this work count."""
         is_other = not counted_hand_in.are_same(work, self.work)
         if is_other or is_chosen:
-            self.question = "" if is_chosen else self._question_about_going_back(work)
+            self.question = ""
             self.is_chosen = is_chosen
         if work.content != self.work.content:
             self._switch_results(work, is_chosen)
-            self.before = self.legacy_grade = None
+            self.before = self.stated = None
         if work.source and not is_chosen and (is_other or work.source not in self.last_work_by_source):
             self.last_work_by_source = {**self.last_work_by_source, work.source: work}
         self.work = work
         self.remember(work, time)
-
-    def _question_about_going_back(self, work: Work) -> str:
-        """Return a question for staff if an earlier release let an old hand-in replace a later one, or else "".
-
-        That could happen when the old files were found again in another folder or archive.
-        """
-        if work.platform is not None or work.source in self.last_work_by_source or work.team != self.work.team:
-            return ""
-        number = counted_hand_in.number_of(work, self.history)
-        if number and self.work.digest:
-            return f"an earlier release let attempt {number} replace later work"
-        return ""
 
     def _switch_results(self, work: Work, is_chosen: bool) -> None:
         """Put the current results into `inactive_results`, because `work` is about to count instead.
@@ -149,11 +138,3 @@ class Student:
         kept = self.inactive_results.get(work.digest) if is_chosen else None
         is_outdated = kept and self.results and kept.suite_versions != self.results.suite_versions
         self.results = None if is_outdated else kept
-
-    def check_old_choice(self) -> None:
-        """Ask staff if an earlier release has let work without this lab replace work that had points."""
-        is_from_earlier_release = self.work.platform is None  # only earlier releases recorded no platform
-        lacks_lab = self.work.digest and not any(test.ran for test in self.tests)
-        had_points = self.last_grade and self.last_grade.total
-        if is_from_earlier_release and lacks_lab and had_points and not self.is_chosen:
-            self.question = "an earlier release let work without this lab replace work that had points"

@@ -114,7 +114,7 @@ def _give_back_points(tester: _CommandTester, old: Grade) -> None:
 def _choose(tester: _CommandTester, old: Grade) -> None:
     student = tester.ledger.students[old.id]
     work = student.history[old.number - 1]
-    if work.platform is None:  # an earlier release may not have kept its files
+    if not work.has_stored_files:
         return
     tester.run(old.id, f"--choose {old.number}", decisions.choice(tester.ledger, work, tester.ledger.students, 0.0))
     if student.results is None and (results := student.inactive_results.get(work.digest)):

@@ -189,7 +189,7 @@ def _objection(address: Address, grades: list[Grade], export: ExportPlan | None)
         return _SAME_ADDRESS
     if any(grade.points is None for grade in grades):
         return _PARTNER_PENDING
-    if any(grade.questions for grade in grades):  # an earlier release has exported the grade nevertheless
+    if any(grade.questions for grade in grades):  # the grade is `DeclaredFinal`
         return "a question is open"
     if len({grade.digest for grade in grades}) > 1:
         return "the members were graded for different work, and the team gets one page"

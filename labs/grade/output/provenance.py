@@ -22,8 +22,7 @@ def lab_of(journal: Journal) -> str:
     assert header, "a folder gets its scale before anything is graded"
     names = dict.fromkeys(test.lab for test in header.catalogue)
     parts = [f"{name} ({course.known[name].title})" if name in course.known else name for name in names]
-    if header.selection:
-        parts += [f"checkpoint {name}" for name in header.selection.labs if name in course.settings.checkpoints]
+    parts += [f"checkpoint {name}" for name in header.selection.targets if name in course.settings.checkpoints]
     return ", ".join(parts)
 
 
@@ -51,7 +50,7 @@ def _machine(setup: RunSetup) -> str:
 
 def _edits(grade: Grade, setups: list[RunSetup]) -> str:
     """Say which tests ran on other files than those that were handed in, or return ""."""
-    if not setups:  # an earlier release has run the tests
+    if not setups:
         return "" if grade.tested_digest in ("", grade.digest) else "The files were changed after you handed them in."
     edited = [setup for setup in setups if not grade.digest.startswith(setup.digest)]
     if not edited:

@@ -1,6 +1,6 @@
 """Write and print the grades. The terminal and all files show the same `ClassResult`."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -17,7 +17,7 @@ from labs.grade.ledger import deadlines, finality, points_scale, shared_question
 from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.export_history import CellHistory
 from labs.grade.ledger.facts import GradebookCompared, Published
-from labs.grade.ledger.grades import FORMAT_VERSION, ClassResult, Grade, GradingStats, points_text
+from labs.grade.ledger.grades import FORMAT_VERSION, ClassResult, Grade, points_text
 from labs.grade.ledger.journal import Journal, now
 from labs.grade.ledger.suggested_commands import CommandBuilder
 from labs.grade.output import answer_tables, class_page, feedback, provenance, result_files, summary
@@ -50,13 +50,12 @@ def prepare(
     journal: Journal,
     ledger: Ledger,
     table: Roster | None = None,
-    column: str | None = None,
     cells: Mapping[str, CellHistory] | None = None,
     is_fresh: bool = False,
 ) -> Publication:
-    """Compute the grades of `ledger`, and compare them with the folder's roster if it has one. Nothing is written.
+    """Compute the grades of `ledger`, and compare them with the roster if there is one. Nothing is written.
 
-    A dry run passes the roster `table`, the `column` and the `cells` that it has not added to the folder.
+    The folder's own roster and cells are used, unless others are given as `table` and `cells`.
     """
     if table is None and (journal.folder / result_files.ROSTER_FILE).is_file():
         table = kept_columns.read_copy(journal.folder)
@@ -64,7 +63,7 @@ def prepare(
     result = _class_result(journal, ledger)
     if table is None:
         return Publication(ledger, result, None)
-    export = plan(table, result, column or journal.column, cells or journal.cells, is_fresh)
+    export = plan(table, result, journal.column, cells or journal.cells, is_fresh)
     if export.questions:
         ledger.note(GradebookCompared(export.questions))
         result = _class_result(journal, ledger)
@@ -82,7 +81,7 @@ def _class_result(journal: Journal, ledger: Ledger) -> ClassResult:
         policy=header.settings.policy,
         grading_stats=journal.grading_stats,
         submissions=list(finality.grades(ledger, now()).values()),
-        original=header.selection is not None and header.selection.original,
+        original=header.selection.original,
         due=ledger.deadline.due_with_zone,
         late_rule=deadlines.describe_deadline(ledger.deadline) if ledger.deadline.due else "",
     )
@@ -94,14 +93,15 @@ def write_files(journal: Journal, commands: CommandBuilder, fresh: GivenRoster |
     publication = prepare(journal, journal.ledger, is_fresh=fresh is not None)
     ledger, export = publication.ledger, publication.export
     if ledger.gradebook_questions != journal.ledger.gradebook_questions:
-        journal.add(GradebookCompared(dict(ledger.gradebook_questions)))
+        journal.note(GradebookCompared(dict(ledger.gradebook_questions)))
     published = Published(frozenset(name for name, grade in publication.grades.items() if grade.points is None))
     if published != journal.ledger.published:
-        journal.add(published)
+        journal.note(published)
     if export:
-        journal.add_cells(export.typed.histories)
+        journal.note_cells(export.typed.histories)
         if fresh and export.exported:
-            journal.add(roster_age.use(fresh))
+            journal.note(roster_age.use(fresh))
+    journal.save()
     result_files.write_import(out, export)
     questions = shared_questions.share(ledger, {name: grade.questions for name, grade in publication.grades.items()})
     result_files.write_class(out, publication.result, class_page.page(publication.result, questions, commands))
@@ -116,14 +116,12 @@ def publish(
     console: Console,
     commands: CommandBuilder,
     journal: Journal,
-    grading_stats: Sequence[GradingStats] = (),
     roster: GivenRoster | None = None,
     is_routine: bool = False,
 ) -> int:
     """Write all files, and print a summary. Return the exit status.
 
-    `grading_stats` has this command's timing, and `roster` is its `--roster`. A routine step, such as a correction,
-    prints only what it has changed.
+    `roster` is the command's `--roster`. A routine step, such as a correction, prints only what it has changed.
     """
     shown = _already_shown(journal, commands) if is_routine and journal.was_listed else None
     fresh = roster if roster and roster_age.is_fresh(roster, journal.used_rosters) else None
@@ -134,7 +132,7 @@ def publish(
     if shown:
         _say(console, notes := shown.new_notes(all_notes, grades))
     else:
-        _say(console, summary.overview(publication.result, grading_stats))
+        _say(console, summary.overview(publication.result, journal.grading_stats[journal.earlier_commands :]))
         _say(console, notes := all_notes)
         _say(console, summary.files(commands.out, publication.returned_pages))
     is_open = summary.show_decisions(console, commands, journal.last_listed, journal.ledger, grades, shown=shown)
@@ -172,10 +170,10 @@ def _notes(course: Course, publication: Publication, commands: CommandBuilder) -
     """Yield the lines about the state of the folder. They depend on no command, so they can be compared."""
     ledger = publication.ledger
     for grade in publication.result.submissions:
-        old = ledger.students[grade.id].legacy_grade
+        old = ledger.students[grade.id].stated
         if old and grade.points is not None and (old.points, old.max_points) != (grade.points, grade.max_points):
             message = (
-                f"{grade.id} had {old.points:g} of {points_text(old.max_points)} from an earlier release. "
+                f"{grade.id} had {old.points:g} of {points_text(old.max_points)} when it was graded. "
                 f"By today's rules, these are {grade.points:g} of {grade.max_points}"
             )
             yield Text(printable_line(message))

@@ -42,13 +42,13 @@ HAND_INS_FOLDER: Final = "hand-ins"
 _NOT_IN_XML: Final = re.compile(r"[^\t\n\r -\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 
 
-def write_roster(out: Path, file: Path, earlier: kept_columns.Memory) -> None:
-    """Copy the roster, and store what the `earlier` ones said."""
+def write_roster(out: Path, content: bytes, earlier: kept_columns.Memory) -> None:
+    """Store a roster, and what the `earlier` ones said."""
     if earlier.students or earlier.joined:
         write_file(out / kept_columns.MEMORY_FILE, msgspec.json.encode(earlier))
     else:
         (out / kept_columns.MEMORY_FILE).unlink(missing_ok=True)
-    write_file(out / ROSTER_FILE, file.read_bytes())
+    write_file(out / ROSTER_FILE, content)
 
 
 def write_class(out: Path, result: ClassResult, page: str) -> None:

@@ -66,12 +66,12 @@ def cache_stamp(grade: Grade, lab: str) -> bytes:
 
     Drawing the diagrams of a large class takes many seconds, so a page with the right stamp is not made again.
     """
-    checksum = hashlib.sha256(_code_digest() + msgspec.json.encode([grade, lab]))
+    checksum = hashlib.sha256(code_digest() + msgspec.json.encode([grade, lab]))
     return f"\n<!-- {checksum.hexdigest()} -->\n".encode()
 
 
 @cache
-def _code_digest() -> bytes:
+def code_digest() -> bytes:
     """Return a hash of the packages that make a page, with their templates."""
     checksum = hashlib.sha256()
     for package in ("grade", "report", "scoring", "support"):

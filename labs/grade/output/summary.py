@@ -73,10 +73,7 @@ def notes(course: Course, result: ClassResult, commands: CommandBuilder, export:
 
 
 def _is_from_older_tests(course: Course, grade: Grade, hidden_versions: Mapping[str, str]) -> bool:
-    """Whether a test or the harness has changed since it gave this grade.
-
-    Results without a `suite_version` are from an earlier release, and so from an older harness.
-    """
+    """Whether a test or the harness has changed since it gave this grade. An unknown version counts as older."""
     tested = [test for test in grade.tests if test.ran or test.suite_version]
     has_older_suite = any(test.suite_version != suite_version(course, test.suite) for test in tested)
     has_older_hidden_test = any(hidden_versions.get(test.id) not in (None, "", test.version) for test in tested)
@@ -159,7 +156,8 @@ def show_decisions(
     for doubt in doubts:
         say(f"Please check: {doubt}", "yellow")
     to_ask = shown.new_questions(questions) if shown else questions
-    _show_questions(say, after, to_ask, commands.answer if commands else dry_answer)
+    for line, style in _question_lines(after, to_ask, commands.answer if commands else dry_answer):
+        say(line, style)
     if changed:
         verb = "has changed" if len(changed) == 1 else "have changed"
         if commands is None:
@@ -206,30 +204,27 @@ def _about_deadline(before: Ledger, after: Ledger) -> Iterator[str]:
         yield f"{hand_ins} {verb} no time. Nothing points to lateness, so {subject} assumed to be on time."
 
 
-def show_held(ledger: Ledger, heading: str, command: AnswerCommand | None = None) -> None:
-    """Name the held work before any test runs."""
+def about_held(ledger: Ledger, heading: str, command: AnswerCommand | None = None) -> list[str]:
+    """Return the lines that name the held work before any test runs."""
     present = sorted(name for name, student in ledger.students.items() if not student.dropped)
     questions = {name: list(work_questions.about_choices(ledger, ledger.students[name].work)) for name in present}
-    _show_questions(lambda text, _: print(printable_line(text), flush=True), ledger, questions, command, heading)
+    return [line for line, _ in _question_lines(ledger, questions, command, heading)]
 
 
-def _show_questions(
-    say: Callable[[str, str], None],
-    ledger: Ledger,
-    questions: dict[str, list[Question]],
-    command: AnswerCommand | None,
-    heading: str = "",
-) -> None:
+def _question_lines(
+    ledger: Ledger, questions: dict[str, list[Question]], command: AnswerCommand | None, heading: str = ""
+) -> Iterator[tuple[str, str]]:
+    """Yield each line with its colour."""
     for question in shared_questions.share(ledger, questions):
         names, rest = ", ".join(question.students[:MAX_NAMES_SHOWN]), question.students[MAX_NAMES_SHOWN:]
         if rest:
             names += f" and {len(rest)} more"
-        say(f"{heading or question.heading}: {names}: {question.text}", "yellow")
+        yield f"{heading or question.heading}: {names}: {question.text}", "yellow"
         for detail in question.details:
-            say(f"    - {detail}", "")
+            yield f"    - {detail}", ""
         for answer in question.answers:
             if command and (line := command(answer)):
-                say(f"    {answer.label}: {line}", "")
+                yield f"    {answer.label}: {line}", ""
 
 
 def _from_to(change: grade_changes.GradeChange) -> str:

@@ -31,7 +31,7 @@ def team_grade(ledger: Ledger, members: Sequence[str], labels: Iterable[str]) ->
     words = _personal_words([*labels, *members, *(each.work.name for each in students)])
     work = replace(first.work, remark=_hide(first.work.remark, words), refused=_hide(first.work.refused, words))
     results = first.results
-    if results:  # earlier releases stored the remark in this note, too
+    if results:  # its note may end with the remark
         results = replace(results, note=results.note.removesuffix(first.work.remark).removesuffix("; "))
     common = ledger.of([])
     common.students[work.id] = replace_fields(
@@ -41,7 +41,7 @@ def team_grade(ledger: Ledger, members: Sequence[str], labels: Iterable[str]) ->
         adjustments=_common_corrections(students),
         extension=_common_extension(students),
         before=None,
-        legacy_grade=None,
+        stated=None,
     )
     grade = compute_grades.grade_so_far(common, work.id)
     team = work.team if _hide(work.team, words) == work.team else ""

@@ -59,8 +59,9 @@ class SubmissionSource(Protocol):
         """Receive the result of a finished job. Return whether the job has to run once more."""
 
 
-def run(course: Course, address: str, jobs: Sequence[tuple[Work, GradingJob]], source: SubmissionSource) -> Parallelism:
-    """Run all jobs. Return how many jobs ran at the same time. Raises `BadUsage` if the cluster cannot run them."""
+@contextmanager
+def _scheduler(course: Course, address: str, needs_sandbox: bool, jobs: int) -> Iterator[_SchedulerClient]:
+    """Connect to a scheduler that has workers, all of which can grade. Raises `BadUsage`."""
     for name in ("distributed", "distributed.client"):  # they log tracebacks of the errors that we report
         logging.getLogger(name).setLevel(logging.CRITICAL)
     try:
@@ -70,9 +71,22 @@ def run(course: Course, address: str, jobs: Sequence[tuple[Work, GradingJob]], s
     except TypeError, RuntimeError:  # TLS without a key, or TCP although the settings require TLS
         raise BadUsage(f"{address} does not fit Dask's settings for TLS. See docs/staff/autograders.md") from None
     with client:  # at the end, the scheduler cancels the remaining tasks
-        scheduler = _SchedulerClient(client, address, identity(course), any(job.limits for _, job in jobs), len(jobs))
-        slots = scheduler.wait_for_slots()
+        scheduler = _SchedulerClient(client, address, identity(course), needs_sandbox, jobs)
+        scheduler.wait_for_slots()
         scheduler.check_workers()
+        yield scheduler
+
+
+def check(course: Course, address: str, needs_sandbox: bool) -> None:
+    """Raise `BadUsage` unless the cluster can grade."""
+    with _scheduler(course, address, needs_sandbox, 1):
+        pass
+
+
+def run(course: Course, address: str, jobs: Sequence[tuple[Work, GradingJob]], source: SubmissionSource) -> Parallelism:
+    """Run all jobs. Return how many jobs ran at the same time. Raises `BadUsage` if the cluster cannot run them."""
+    with _scheduler(course, address, any(job.limits for _, job in jobs), len(jobs)) as scheduler:
+        slots = scheduler.wait_for_slots()
         tasks = {}
         for work, job in jobs:
             tasks[scheduler.submit(work, job, source.folder(work))] = (work, job)

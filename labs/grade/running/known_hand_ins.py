@@ -1,20 +1,64 @@
-"""Recognise a hand-in whose files have changed only outside the graded labs, for example because lab 2 has begun.
+"""Recognise the hand-ins that an output folder has already.
 
-The folder keeps all files of a hand-in, and the journal has the digest of all. So the tests get even a file that
-`lab_files` has overlooked. A submission with the same sources as a known hand-in simply gets this hand-in's digest.
+A submission that has not changed at all is not unpacked again: the folder has a cache of the `Findings` about it.
+
+Its files may also have changed only outside the graded labs, for example because lab 2 has begun. The folder keeps all
+files of a hand-in, and the journal has the digest of all. So the tests get even a file that `lab_files` has overlooked.
+A submission with the same sources as a known hand-in simply gets this hand-in's digest.
 """
 
-from collections.abc import Collection, Iterable, Sequence
+import hashlib
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
 from pathlib import Path
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
-from labs.archives import unpacking
+import msgspec
+
+from labs.archives import commit_time, unpacking
 from labs.course import Course, lab_files
 from labs.course.given_files import FileMap
+from labs.course.version_hash import version
 from labs.grade.intake.student_entry import StudentEntry
 from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.facts import Work
+from labs.grade.output import result_files, student_page
 from labs.grade.running.submission_store import active_folder, inactive_folder
+from labs.support.files import all_files
+
+CACHE_FILE: Final = ".findings.json"
+
+
+class Findings(msgspec.Struct, kw_only=True):
+    """What we have found in the files of a submission."""
+
+    digest: str = ""
+    """The hash of its files, or "" if there are none."""
+    refused: str = ""
+    """Why it cannot be graded, or "" if it can."""
+    remark: str = ""
+    """The files that were left out of it, in words."""
+    packages: tuple[str, ...] = ()
+    """The packages of its labs."""
+    begun: tuple[str, ...] = ()
+    """The `packages` in which the student has gone beyond the skeleton."""
+    commit: str = ""
+    """The time of the last commit to the graded labs, or "". It is only looked for if the download has no time."""
+    commit_error: str = ""
+    """Why the last commit cannot be read, or ""."""
+    fingerprint: str = ""
+    """The digest of its files that students see."""
+    choices: str = ""
+    """What it claims about the choices of its handout, or ""."""
+    is_handout: bool = False
+    has_moved_on: bool = False
+    """Whether it differs from a known hand-in only outside the graded labs. Then `digest` is that of the known one."""
+
+    @property
+    def is_repository(self) -> bool:
+        """Whether it is a whole handout or a clone, even one that git cannot read."""
+        return self.is_handout or bool(self.commit or self.commit_error)
 
 
 class StoredHandIn(NamedTuple):
@@ -24,15 +68,39 @@ class StoredHandIn(NamedTuple):
     folder: Path
 
 
-class KnownHandIns(NamedTuple):
+class KnownHandIns:
     """The hand-ins that an output folder has when a `lab grade` begins."""
 
-    ledger: Ledger
-    out: Path
-    graded: Collection[str]
-    """The graded packages. If they are not known yet, there are none, and all labs of a submission count."""
-    entries: Sequence[StudentEntry]
-    """The students whom this command has found."""
+    def __init__(
+        self, course: Course, ledger: Ledger, out: Path, graded: Collection[str], entries: Iterable[StudentEntry]
+    ) -> None:
+        """`entries` are the students whom this command has found."""
+        self._ledger = ledger
+        self.out = out
+        self.graded = graded
+        """The graded packages. If they are not known yet, there are none, and all labs of a submission count."""
+        self._teams: dict[str, list[str]] = defaultdict(list)
+        for entry in entries:
+            self._teams[entry.team].append(entry.id)
+        self._version = _cache_version(course, graded)
+        self.findings: dict[str, Findings] = {}
+        """The cache, by `key_of`."""
+        with suppress(OSError, KeyError, msgspec.MsgspecError):
+            content = (out / CACHE_FILE).read_bytes()
+            self.findings = msgspec.json.decode(content, type=dict[str, dict[str, Findings]])[self._version]
+
+    def save(self, findings: Mapping[str, Findings]) -> None:
+        """Add to the cache."""
+        result_files.write_file(
+            self.out / CACHE_FILE, msgspec.json.encode({self._version: {**self.findings, **findings}})
+        )
+
+    def has_files(self, entry: StudentEntry, digest: str) -> bool:
+        """Whether the folder has this student's own copy of a hand-in."""
+        work = Work(entry.id, entry.name, entry.folder, "", digest)
+        student = self._ledger.students.get(entry.id)
+        counts = student is not None and (student.work.digest, student.work.folder) == (digest, work.folder)
+        return (counts and active_folder(work, self.out).is_dir()) or inactive_folder(work, self.out).is_dir()
 
     def of(self, entry: StudentEntry) -> list[StoredHandIn]:
         """Return the hand-ins of a student's team: those that count, and then the others, newest first.
@@ -41,12 +109,27 @@ class KnownHandIns(NamedTuple):
         """
         names = {entry.id}
         if entry.team:
-            names.update(self.ledger.members(entry.team), (each.id for each in self.entries if each.team == entry.team))
-        students = [self.ledger.students[name] for name in sorted(names) if name in self.ledger.students]
+            names.update(self._ledger.members(entry.team), self._teams[entry.team])
+        students = [self._ledger.students[name] for name in sorted(names) if name in self._ledger.students]
         stored = [StoredHandIn(student.work, active_folder(student.work, self.out)) for student in students]
         for student in students:
             stored += [StoredHandIn(work, inactive_folder(work, self.out)) for work in reversed(student.history)]
         return [each for each in stored if each.work.digest]
+
+
+def _cache_version(course: Course, graded: Collection[str]) -> str:
+    """Return a hash of all that findings depend on besides the submission: our code, the course and its skeletons."""
+    skeletons = [file.read_bytes() for lab in course.labs for file in all_files(lab.skeleton)]
+    parts = [student_page.code_digest(), version(course), course.packages, course.settings, sorted(graded), skeletons]
+    return hashlib.sha256(msgspec.json.encode(parts, order="sorted", enc_hook=ascii)).hexdigest()
+
+
+def key_of(entry: StudentEntry) -> str:
+    """Return a hash of all that the findings about an entry depend on. Raises `SubmissionRefused`."""
+    assert entry.source
+    content = commit_time.checksum(entry.source, entry.only, entry.trusted)
+    parts = entry.id, entry.source.name, entry.only, bool(entry.upload.time), content
+    return hashlib.sha256(ascii(parts).encode()).hexdigest()
 
 
 def graded_sources(course: Course, folder: Path, graded: Iterable[str]) -> FileMap:

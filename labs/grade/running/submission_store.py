@@ -3,11 +3,13 @@
 Folders are moved between the two places, so an edit by staff stays with its hand-in.
 
 When another hand-in begins to count, the old files go to `hand-ins` before the journal records the change, and the new
-files come into place afterwards. So `submissions` never has the wrong files, even if the grader is killed.
+files come into place afterwards. So `submissions` never has the wrong files, even if the grader is killed. Folders are
+written and deleted among the `drafts`, so neither place ever has half a hand-in.
 """
 
+import os
 import shutil
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -28,36 +30,64 @@ def inactive_folder(work: Work, out: Path) -> Path:
 
 
 @contextmanager
+def drafts(out: Path) -> Iterator[Path]:
+    """Yield a folder that is deleted afterwards, together with what a killed command has left in it."""
+    folder = out.absolute() / ".drafts"
+    unpacking.discard(folder)
+    try:
+        yield folder
+    finally:
+        unpacking.discard(folder)
+
+
+@contextmanager
 def swap_files(old: Mapping[str, Work], new: Mapping[str, Work], out: Path) -> Iterator[None]:
     """Put the files of the `new` works in place of the `old` ones. The body must record this change in the journal."""
     unchanged = {name for name in old.keys() & new.keys() if old[name].digest == new[name].digest}
     for name, work in old.items():
         if name not in unchanged and work.digest and active_folder(work, out).is_dir():
-            unpacking.discard(inactive_folder(work, out))
+            _delete(inactive_folder(work, out), out)
             move(active_folder(work, out), inactive_folder(work, out))
     yield
+    in_place, stored = (
+        _names_in(out / name) for name in (result_files.SUBMISSIONS_FOLDER, result_files.HAND_INS_FOLDER)
+    )
     works = [work for work in new.values() if work.digest]
-    # `_restore` gives a member without files a copy from the first partner in this list who has some. So unchanged work
-    # comes first, and then work that is in `hand-ins`.
-    works.sort(key=lambda work: (work.id not in unchanged, not inactive_folder(work, out).is_dir()))
-    _restore(works, out)
-
-
-def _restore(works: Iterable[Work], out: Path) -> None:
-    """Bring the files of these hand-ins into place. A new member of a team gets a copy of a partner's files."""
-    files_of_team: dict[tuple[str, str], Path] = {}
+    # A member without files gets a copy from the first partner who has some, and staff may have edited those in place.
+    works.sort(key=lambda work: (work.folder not in in_place, not _is_stored(work, stored, out)))
+    partners: dict[tuple[str, str], Work] = {}
     for work in works:
-        files, inactive = active_folder(work, out), inactive_folder(work, out)
-        if not files.is_dir() and (partner := files_of_team.get((work.team, work.digest))):
-            unpacking.discard(inactive)
-            shutil.copytree(partner, inactive)
-        if not files.is_dir() and inactive.is_dir():
-            move(inactive, files)
-        if work.team and files.is_dir():
-            files_of_team.setdefault((work.team, work.digest), files)
-        unpacking.discard(inactive)
-        remove_if_empty(inactive.parent)
-        remove_if_empty(inactive.parents[1])
+        if work.folder not in in_place:
+            _restore(work, partners.get((work.team, work.digest)), out)
+        if work.team and active_folder(work, out).is_dir():
+            partners.setdefault((work.team, work.digest), work)
+        if work.folder in stored:
+            _delete(inactive_folder(work, out), out)
+            remove_if_empty(inactive_folder(work, out).parent)
+    remove_if_empty(out / result_files.HAND_INS_FOLDER)
+
+
+def _names_in(folder: Path) -> set[str]:
+    return set(os.listdir(folder)) if folder.is_dir() else set()
+
+
+def _is_stored(work: Work, stored: set[str], out: Path) -> bool:
+    return work.folder in stored and inactive_folder(work, out).is_dir()
+
+
+def _restore(work: Work, partner: Work | None, out: Path) -> None:
+    """Bring the files of a hand-in into place. A new member of a team gets a copy of a partner's files."""
+    if partner:
+        with drafts(out) as draft:
+            move(shutil.copytree(active_folder(partner, out), draft / "copy"), active_folder(work, out))
+    elif inactive_folder(work, out).is_dir():
+        move(inactive_folder(work, out), active_folder(work, out))
+
+
+def _delete(folder: Path, out: Path) -> None:
+    if folder.exists():
+        with drafts(out) as draft:
+            move(folder, draft / "deleted")
 
 
 def move(source: Path, target: Path) -> None:

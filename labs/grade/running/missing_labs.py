@@ -5,9 +5,10 @@ from pathlib import Path
 
 from labs.course import Course
 from labs.course.submission import code_folder, reference_labs
+from labs.grade.ledger import points_scale
 from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.facts import Fact, ReferenceAdded
-from labs.grade.record_hand_ins import graded_packages
+from labs.grade.ledger.journal import Journal
 from labs.grade.running.submission_store import active_folder, inactive_folder
 from labs.runner.options import lab_names
 from labs.support.exit_status import BadUsage
@@ -34,21 +35,24 @@ def _needed(course: Course, package: str, folder: Path) -> list[str]:
     return [lab.name for lab in missing] if is_used else []
 
 
-def of_class(
-    course: Course, ledger: Ledger, out: Path, unsaved: Mapping[str, LabsByPackage] = {}
-) -> dict[str, list[str]]:
+def of_class(journal: Journal, examined: Mapping[str, LabsByPackage] = {}) -> dict[str, list[str]]:
     """Return the missing labs of the hand-ins in a grading folder, by digest. Complete hand-ins are left out.
 
-    A dry run keeps no files, so it passes what `of_submission` has found in them as `unsaved`.
+    For files that the folder does not have yet, `examined` says what `of_submission` has found.
     """
-    folders = {work.digest: inactive_folder(work, out) for name in ledger.students for work in ledger.history(name)}
-    folders |= {work.digest: active_folder(work, out) for work in ledger.works.values()}
-    packages = graded_packages(course, ledger)
+    assert journal.header
+    course, out, saved = journal.course, journal.folder, journal.at_start
+    packages = [package for package in points_scale.packages(course, journal.header) if course.borrows(package)]
+    if not packages:
+        return {}
+    places = [(work, inactive_folder(work, out)) for each in saved.students.values() for work in each.history]
+    places += [(work, active_folder(work, out)) for work in saved.works.values()]
+    folders = {work.digest: folder for work, folder in places if folder.is_dir()}
+    digests = [work.digest for each in journal.ledger.students.values() for work in (*each.history, each.work)]
     missing = {}
-    for digest, folder in folders.items():
-        needed = unsaved.get(digest) or of_submission(course, packages, folder)
-        labs = {lab for package in packages for lab in needed.get(package, ())}
-        if digest and labs:
+    for digest in dict.fromkeys(filter(None, digests)):
+        needed = of_submission(course, packages, folders[digest]) if digest in folders else examined.get(digest, {})
+        if labs := {lab for package in packages for lab in needed.get(package, ())}:
             missing[digest] = sorted(labs)
     return missing
 
