@@ -1,6 +1,5 @@
 """Read and write tables as CSV files and Excel workbooks. `roster` knows what their cells mean."""
 
-import codecs
 import csv
 import io
 import math
@@ -11,6 +10,8 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from datetime import datetime, time
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+lazy import charset_normalizer
 
 from labs.support import input_size_limit
 from labs.support.paths import how_to_install
@@ -78,12 +79,14 @@ def read(raw: bytes, trim: RowTrimmer) -> Sheet:
 
 def _decoded(raw: bytes) -> tuple[str, str]:
     """Return the text, and the encoding in which to write it again."""
-    if raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return raw.decode("utf-16"), "utf-16"
-    try:
-        return raw.decode("utf-8-sig"), "utf-8-sig"
-    except UnicodeDecodeError:  # Excel's older format
-        return raw.decode("cp1252", errors="replace"), "utf-8-sig"
+    # An empty sample turns off the guessing from letters, which misjudges short lists of names and students' texts.
+    # The first encoding that can decode the whole file is then taken. UTF-16 needs its byte order mark.
+    match = charset_normalizer.from_bytes(
+        raw, cp_isolation=["ascii", "utf_8", "utf_16", "cp1252"], chunk_size=0, preemptive_behaviour=False
+    ).best()
+    if match is None:
+        raise ValueError('it is not text in UTF-8, UTF-16 or Windows-1252. Save it as "CSV UTF-8"')
+    return str(match), "utf-16" if match.encoding == "utf_16" else "utf-8-sig"
 
 
 def _rows(text: str, separator: str, strict: bool) -> list[Row]:
