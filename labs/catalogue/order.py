@@ -69,7 +69,7 @@ def quick_first[T](course: Course, tests: Mapping[T, GradedItem]) -> list[T]:
 
 def _listed(file: Path) -> list[str]:
     try:
-        return msgspec.toml.decode(input_size_limit.read(file), type=_OrderFile).tests
+        return msgspec.toml.decode(input_size_limit.read_text(file), type=_OrderFile).tests
     except OSError, ValueError, msgspec.DecodeError:  # the tests can run in any order
         return []
 

@@ -224,7 +224,7 @@ def read_toml[S: msgspec.Struct](file: Path, kind: type[S], **defaults: Any) -> 
 
     content: dict[str, Any] = {}
     try:
-        content = tomllib.loads(input_size_limit.read(file).decode("utf-8-sig"))
+        content = tomllib.loads(input_size_limit.read_text(file))
         not_in_file = ("folder", "edition") if kind is Lab else ()
         keys = [key for key in kind.__struct_encode_fields__ if key not in not_in_file]
         if unknown := content.keys() - keys:

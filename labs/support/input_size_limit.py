@@ -1,5 +1,7 @@
-"""The size limit for tables and settings files. Without it, a wrong file could keep a command busy for minutes."""
+"""Read tables and settings up to a size limit. Without it, a wrong file could keep a command busy for minutes."""
 
+import io
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -13,6 +15,15 @@ def read(file: Path) -> bytes:
         content = stream.read(MAX_BYTES + 1)  # a pipe has no size that we could check first
     check(len(content), "it")
     return content
+
+
+def read_text(file: Path) -> str:
+    """Return the text of a TOML file. Raises `OSError`, or `ValueError` if it is too large or not in UTF-8."""
+    with suppress(UnicodeDecodeError):
+        text = io.TextIOWrapper(io.BytesIO(read(file)), encoding="utf-8-sig").read()
+        if "\0" not in text:  # UTF-16 without a byte order mark can be valid UTF-8
+            return text
+    raise ValueError('it is not in UTF-8. In your editor, choose "Save as" and the encoding UTF-8')
 
 
 def check(size: int, subject: str) -> None:
