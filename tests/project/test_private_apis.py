@@ -7,6 +7,7 @@ runs this file with the newest dependencies. Add a test here when you use anothe
 import _thread
 import asyncio
 import gc
+import io
 import os
 import random
 import sys
@@ -20,6 +21,7 @@ import openpyxl
 import pytest
 
 from common.snapshot import failed_tasks
+from labs.grade.intake import workbook
 
 
 @pytest.fixture
@@ -108,6 +110,15 @@ def test_openpyxl_cells_has_only_the_stored_cells():
     sheet = openpyxl.Workbook().active
     sheet["B900"] = "x"
     assert sheet._cells == {(900, 2): sheet["B900"]}
+
+
+def test_openpyxl_lets_us_replace_its_reader_of_merged_ranges_and_hyperlinks():
+    book, content = openpyxl.Workbook(), io.BytesIO()
+    book.active.merge_cells("A1:B2")
+    book.active["A1"].hyperlink = "mailto:ann@example.org"
+    book.save(content)
+    sheet = workbook.load(content.getvalue(), values=False).active
+    assert (list(sheet._cells), sheet["A1"].hyperlink.target) == ([(1, 1)], "mailto:ann@example.org")
 
 
 def test_pytest_getobj_supplies_the_module_of_a_file(request):

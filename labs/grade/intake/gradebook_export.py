@@ -82,7 +82,11 @@ def plan(
         warnings.append(f"{target.name!r} has other grades already, and {own!r} is empty. Is --column right?")
     lines = list(_announcement(table, target, result, cells, histories or {})) if is_fresh else []
     lines += [f"Left unchanged ({why.value}): {'; '.join(students)}" for why, students in cells.kept.items()]
-    content, workbook = _files(table, target, cells.changes, result) if is_fresh and cells.changes else (b"", b"")
+    content = workbook = b""
+    if is_fresh and cells.changes:
+        content, workbook, unmerged = _files(table, target, cells.changes, result)
+        if unmerged:
+            lines.append(f"Unmerged in import.xlsx, so that each grade has its own cell: {', '.join(unmerged)}")
     return ExportPlan(
         target,
         content,
@@ -177,8 +181,10 @@ def _by_line(table: Roster, grades: list[Grade]) -> tuple[dict[int, Grade], list
 # --- the files -------------------------------------------------------------------------------------------------------
 
 
-def _files(table: Roster, target: Column, changes: list[CellUpdate], result: ClassResult) -> tuple[bytes, bytes]:
-    """Return the CSV file and the workbook."""
+def _files(
+    table: Roster, target: Column, changes: list[CellUpdate], result: ClassResult
+) -> tuple[bytes, bytes, list[str]]:
+    """Return the CSV file, the workbook, and the ranges that were unmerged in it."""
     cells = {each.line: each.new for each in changes}
     sheet, maximum_row = table.sheet, table.writer.maximum_row()
     rows = [sheet.rows[0], *([maximum_row] if maximum_row else []), *(table.rows_by_line[line] for line in cells)]
@@ -189,8 +195,9 @@ def _files(table: Roster, target: Column, changes: list[CellUpdate], result: Cla
         if maximum_row:
             cells[maximum_row.line] = f"{result.max_points:g}"
     content = table.writer.write([_written(table, row, position, cells) for row in rows], position)
-    workbook = spreadsheet.as_workbook(sheet, position, cells, table.student_columns) if sheet.workbook else b""
-    return content, workbook
+    if not sheet.workbook:
+        return content, b"", []
+    return content, *spreadsheet.as_workbook(sheet, position, cells, table.student_columns)
 
 
 def _written(table: Roster, row: Row, position: int, cells: dict[int, str]) -> Row:

@@ -4,24 +4,24 @@ import csv
 import io
 import math
 import re
-import warnings
 import zipfile
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from datetime import datetime, time
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from functools import lru_cache
+from importlib.util import find_spec
+from typing import Any, Final, NamedTuple
 
 lazy import charset_normalizer
 
 from labs.support import input_size_limit
 from labs.support.paths import how_to_install
-
-if TYPE_CHECKING:
-    from openpyxl import Workbook
+lazy from labs.grade.intake import workbook  # it needs openpyxl, which students do not have
 
 _XLSX_MAGIC: Final = b"PK\x03\x04"
 _XLS_MAGIC: Final = b"\xd0\xcf\x11\xe0"
 """The first bytes of an .xlsx file, which is a zip archive, and of an .xls file."""
+_MAX_COLUMNS: Final = 16_384
 _SEPARATORS: Final = str.maketrans(";\t\r\n", ",   ")
 
 
@@ -95,39 +95,35 @@ def _rows(text: str, separator: str, strict: bool) -> list[Row]:
     return [Row(reader.line_num, cells) for cells in reader if any(map(str.strip, cells))]
 
 
-def _workbook(raw: bytes, values: bool) -> Workbook:
-    """Open a workbook. If `values` is true, formulas are replaced by their saved results."""
-    try:
-        import openpyxl  # students do not have it
-    except ImportError:
-        raise ValueError(f"a workbook needs openpyxl, but a CSV file does not. {how_to_install('grading')}") from None
-    try:
-        with warnings.catch_warnings(action="ignore"):  # about styles and extensions
-            return openpyxl.load_workbook(io.BytesIO(raw), data_only=values)
-    except Exception as error:  # openpyxl passes on the errors of its ZIP and XML readers
-        raise ValueError("it is not a readable .xlsx workbook: save it as CSV, and pass that file") from error
-
-
 def _sheet(raw: bytes, trim: RowTrimmer) -> Sheet:
     """Return the sheet that was open when the workbook was saved, or else the first one with column names."""
-    with suppress(zipfile.BadZipFile, NotImplementedError), zipfile.ZipFile(io.BytesIO(raw)) as archive:
-        input_size_limit.check(sum(each.file_size for each in archive.infolist()), "the unpacked workbook")
-    book = _workbook(raw, values=True)  # this reports a damaged archive
-    tables = {}
-    for sheet in sorted(book.worksheets, key=lambda each: each is not book.active):
-        if table := trim(_filled_rows(sheet)):
-            tables[sheet.title] = table
+    tables = [sheet._replace(rows=rows) for sheet in _sheets(raw) if (rows := trim(sheet.rows))]
     if not tables:
         return Sheet([])
-    title, *others = tables
-    return Sheet(
-        tables[title],
-        workbook=raw,
-        title=title,
-        formulas=_places(_workbook(raw, values=False), title, lambda cell: cell.data_type == "f"),
-        percentages=_places(book, title, lambda cell: cell.data_type == "n" and "%" in _codes(cell.number_format)),
-        other_titles=tuple(others),
-    )
+    first, *others = tables
+    copies = [Row(line, list(cells)) for line, cells in first.rows]  # the cached rows must not change
+    return first._replace(rows=copies, other_titles=tuple(each.title for each in others))
+
+
+@lru_cache(maxsize=4)  # a command reads its roster several times
+def _sheets(raw: bytes) -> list[Sheet]:
+    """Return all sheets of a workbook, beginning with the active one."""
+    if not find_spec("openpyxl"):
+        raise ValueError(f"a workbook needs openpyxl, but a CSV file does not. {how_to_install('grading')}")
+    with suppress(zipfile.BadZipFile, NotImplementedError), zipfile.ZipFile(io.BytesIO(raw)) as archive:
+        input_size_limit.check(sum(each.file_size for each in archive.infolist()), "the unpacked workbook")
+    book = workbook.load(raw, values=True)  # this reports a damaged archive
+    with_formulas = workbook.load(raw, values=False)
+    return [
+        Sheet(
+            _filled_rows(sheet),
+            workbook=raw,
+            title=sheet.title,
+            formulas=_places(with_formulas[sheet.title], lambda cell: cell.data_type == "f"),
+            percentages=_places(sheet, lambda cell: cell.data_type == "n" and "%" in _codes(cell.number_format)),
+        )
+        for sheet in sorted(book.worksheets, key=lambda each: each is not book.active)
+    ]
 
 
 def _cells(sheet: Any) -> dict[tuple[int, int], Any]:
@@ -141,15 +137,18 @@ def _cells(sheet: Any) -> dict[tuple[int, int], Any]:
 def _filled_rows(sheet: Any) -> list[Row]:
     """Return the rows of a sheet that are not empty. Raises `ValueError` if they have too many cells."""
     texts = {place: _shown(cell.value, cell.number_format) for place, cell in _cells(sheet).items()}
-    lines = sorted({line for (line, _), text in texts.items() if text.strip()})
-    width = sheet.max_column
+    filled = [place for place, text in texts.items() if text.strip()]
+    lines = sorted({line for line, _ in filled})
+    width = max([sheet.max_column, *(each.max_col for each in sheet.merged_cells)])
+    if width >= _MAX_COLUMNS:  # whole rows are formatted or merged, which leaves no room for a new column
+        width = max((column + 1 for _, column in filled), default=0)
     input_size_limit.check(len(lines) * width, f"with its {width} columns, the sheet {sheet.title!r}")
     return [Row(line, [texts.get((line, column), "") for column in range(width)]) for line in lines]
 
 
-def _places(book: Workbook, title: str, fits: Callable[[Any], bool]) -> frozenset[tuple[int, int]]:
+def _places(sheet: Any, fits: Callable[[Any], bool]) -> frozenset[tuple[int, int]]:
     """Return the line and column of each cell that fits."""
-    return frozenset(place for place, cell in _cells(book[title]).items() if fits(cell))
+    return frozenset(place for place, cell in _cells(sheet).items() if fits(cell))
 
 
 def _codes(number_format: str) -> str:
@@ -197,21 +196,23 @@ def as_csv(rows: Iterable[list[str]], separator: str, encoding: str, quoted: boo
     return text.getvalue().encode(encoding)
 
 
-def as_workbook(sheet: Sheet, column: int, cells: Mapping[int, str], fixed: Collection[int]) -> bytes:
-    """Return the workbook of a sheet with new cells, given by line, in one column.
+def as_workbook(sheet: Sheet, column: int, cells: Mapping[int, str], fixed: Collection[int]) -> tuple[bytes, list[str]]:
+    """Return the workbook of a sheet with new cells, given by line, in one column, and the ranges that were unmerged.
 
-    openpyxl drops the saved results of formulas, and a gradebook does not compute them. So the formulas in the columns
-    `fixed` are replaced by their results.
+    A merged range is unmerged only if it would hide a new cell. openpyxl drops the saved results of formulas, and a
+    gradebook does not compute them. So the formulas in the columns `fixed` are replaced by their results.
     """
-    book = _workbook(sheet.workbook, values=False)
-    results = _workbook(sheet.workbook, values=True)[sheet.title]
+    book = workbook.load(sheet.workbook, values=False)
+    written = book[sheet.title]
+    results = workbook.load(sheet.workbook, values=True)[sheet.title]
     for line, position in sheet.formulas:
         result = results.cell(line, position + 1)
         if position in fixed and result.value is not None:
-            replaced = book[sheet.title].cell(line, position + 1, result.value)
-            replaced.data_type = result.data_type
+            written.cell(line, position + 1, result.value).data_type = result.data_type
     for line, cell in cells.items():
-        book[sheet.title].cell(line, column + 1, cell if parse_number(cell) is None else parse_number(cell))
+        written.cell(line, column + 1, cell if parse_number(cell) is None else parse_number(cell))
+    hiding = {each for each in written.merged_cells if any(workbook.hides(each, line, column + 1) for line in cells)}
+    written.merged_cells.ranges -= hiding
     content = io.BytesIO()
     book.save(content)
-    return content.getvalue()
+    return content.getvalue(), sorted(map(str, hiding))
