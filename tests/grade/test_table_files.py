@@ -30,6 +30,12 @@ def test_short_and_messy_tables_are_decoded_exactly(name, encoding, count):
     assert sheet.encoding == ("utf-16" if encoding == "utf-16" else "utf-8-sig")
 
 
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "cp1252"])
+@pytest.mark.parametrize("text", ["", "id", "é"])
+def test_a_file_of_a_few_bytes_is_read(text, encoding):
+    assert spreadsheet.read(text.encode(encoding), list).rows == ([(1, [text])] if text else [])
+
+
 def test_big_endian_utf_16_is_read():
     sheet = spreadsheet.read(codecs.BOM_UTF16_BE + "id\n李".encode("utf-16-be"), list)
     assert (sheet.rows, sheet.encoding) == ([(1, ["id"]), (2, ["李"])], "utf-16")

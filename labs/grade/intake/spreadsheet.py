@@ -82,7 +82,7 @@ def _decoded(raw: bytes) -> tuple[str, str]:
     # An empty sample turns off the guessing from letters, which misjudges short lists of names and students' texts.
     # The first encoding that can decode the whole file is then taken. UTF-16 needs its byte order mark.
     match = charset_normalizer.from_bytes(
-        raw, cp_isolation=["ascii", "utf_8", "utf_16", "cp1252"], chunk_size=0, preemptive_behaviour=False
+        raw, cp_isolation=["ascii", "utf_8", "utf_16", "cp1252"], steps=1, chunk_size=0, preemptive_behaviour=False
     ).best()
     if match is None:
         raise ValueError('it is not text in UTF-8, UTF-16 or Windows-1252. Save it as "CSV UTF-8"')
