@@ -90,11 +90,12 @@ def _used_files(course: Course, file: Path) -> dict[str, Path]:
 
 def _harness_files(course: Course) -> dict[str, Path]:
     parts = ("grade", "handout", "mistakes", "benchmark", "dev_commands", "graded", "runner/pytest_entry")
-    left_out = {*(HARNESS_FOLDER / name for name in parts), *lab_folders()}
+    left_out = tuple(f"{folder}/" for folder in (*(HARNESS_FOLDER / name for name in parts), *lab_folders()))
+    top = f"{packages_folder()}/"
     files = {}
     for file in (*all_files(packages_folder() / "common"), *all_files(HARNESS_FOLDER)):
-        if file.suffix in (".py", ".go") and left_out.isdisjoint([file, *file.parents]):
-            files[str(file.relative_to(packages_folder()))] = file
+        if file.suffix in (".py", ".go") and not f"{file}/".startswith(left_out):
+            files[str(file).removeprefix(top)] = file
     if edition := course.settings.edition:
         files[edition] = editions.file_of(edition)
     return files

@@ -132,10 +132,10 @@ class _SpellingIndex:
 
     def __init__(self, meanings: Iterable[tuple[str, str]]) -> None:
         self._meanings: dict[tuple[int, str], set[str]] = defaultdict(set)
-        for spelling, meaning in meanings:
+        for spelling, meaning in set(meanings):
             for level, form in enumerate(_NORMALIZERS):
-                if form(spelling):
-                    self._meanings[level, form(spelling)].add(meaning)
+                if simplified := spelling and form(spelling):
+                    self._meanings[level, simplified].add(meaning)
 
     def find(self, spelling: str) -> set[str]:
         """Return a new set with all that this spelling may stand for."""

@@ -33,7 +33,7 @@ class SuiteScore:
 
         In a grade, this includes essential tests that did not run.
         """
-        return [test for test in self.tests if test.limits_suite]
+        return [test for test in self.tests if test.essential and test.limits_suite]
 
     @property
     def earned(self) -> Points:

@@ -2,7 +2,7 @@
 
 * `platforms`: All that is particular to each gradebook platform.
 * `find_submissions`: Finds the submissions, also in the `downloads` of platforms. Each becomes a `student_entry`.
-* `roster`: Reads a roster, with `spreadsheet` for its file and `column_headings` for the names of its columns.
+* `roster`: Reads a roster, with `spreadsheet` and `workbook` for its file and `column_headings` for its columns.
 * `joined_tables`: Joins several tables to one roster. `roster_age` says whether a roster may be out of date.
 * `kept_columns`: Gives a fresh roster the columns that staff had added to an earlier one.
 * `adjustment_table`: Reads a table of extensions or corrections like a roster. `dates` reads all their times.

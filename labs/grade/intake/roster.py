@@ -8,7 +8,7 @@ import re
 import unicodedata
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from functools import cached_property
+from functools import cached_property, lru_cache
 from itertools import chain
 from pathlib import Path
 from typing import Final
@@ -57,6 +57,7 @@ _NO_TEAM_VALUES: Final = (
     "solo",
     *chain.from_iterable(each.no_team for each in _PLACEHOLDERS),
 )
+_NO_TEAM_KEYS: Final = frozenset(map(key, _NO_TEAM_VALUES))
 
 
 class IdIndex:
@@ -376,7 +377,7 @@ def is_error(cell: str) -> bool:
 
 def is_no_team(cell: str) -> bool:
     """Whether this cell of a column of teams means that the student is in none."""
-    return is_error(cell) or key(cell) in map(key, _NO_TEAM_VALUES)
+    return is_error(cell) or key(cell) in _NO_TEAM_KEYS
 
 
 def is_summary(cell: str) -> bool:
@@ -384,6 +385,7 @@ def is_summary(cell: str) -> bool:
     return any(cell in each.summary_rows for each in _PLACEHOLDERS) or bool(_SUMMARY_LABEL.fullmatch(cell))
 
 
+@lru_cache(maxsize=2**16)
 def canonical_id(name: str) -> str:
     """Convert an id to a form that does not depend on the program that wrote it.
 
@@ -401,6 +403,7 @@ def normalize_name(name: str) -> str:
     return unicodedata.normalize("NFKC", name).strip()
 
 
+@lru_cache(maxsize=2**16)
 def loose_id(name: str) -> str:
     """Remove the differences in letter case, leading zeros, and the "#" that Brightspace puts before ids."""
     name = normalize_name(name).lstrip("#'").casefold()

@@ -94,6 +94,11 @@ class Ledger:
         self.trusts_listed_times = False
         self.gradebook_questions: Mapping[str, Question] = {}
         self.published = Published(frozenset())
+        self.computed: dict[str, tuple[object, Grade]] = {}
+        """A cache that all copies share: each student's last grade, with all that it was computed from."""
+        self.scaled: dict[tuple[object, ...], tuple[object, WorkResults]] = {}
+        """Likewise for `_scaled_results`."""
+        self._members: dict[str, list[str]] | None = None
 
     @property
     def has_results(self) -> bool:
@@ -127,7 +132,7 @@ class Ledger:
     def of(self, students: Iterable[str]) -> Ledger:
         """Return a ledger with only these students. It shares their `Student` objects with this ledger."""
         other = copy(self)
-        other.students = {name: self.students[name] for name in students}
+        other.students, other._members = {name: self.students[name] for name in students}, None
         return other
 
     def for_regrade(self, header: JournalHeader, wanted: Mapping[str, Collection[str]]) -> Ledger:
@@ -144,6 +149,8 @@ class Ledger:
 
     def note(self, fact: Fact) -> None:
         """Add a fact."""
+        if isinstance(fact, HandedIn | SetAside | Dropped | Withdrawn | TakenOver):
+            self._members = None
         match fact:
             case JournalHeader():
                 self.header = fact
@@ -194,9 +201,12 @@ class Ledger:
 
     def members(self, team: str) -> tuple[str, ...]:
         """Return the students of a team. There are none for ""."""
-        if not team:
-            return ()
-        return tuple(name for name, each in self.students.items() if each.work.team == team and not each.dropped)
+        if self._members is None:
+            self._members = {}
+            for name, student in self.students.items():
+                if student.work.team and not student.dropped:
+                    self._members.setdefault(student.work.team, []).append(name)
+        return tuple(self._members.get(team, ()))
 
     def other_settings(self, work: Work) -> list[str]:
         """Return the differences between the folder and this work's handout that staff have not accepted."""
@@ -527,19 +537,45 @@ def grades(ledger: Ledger) -> dict[str, Grade]:
 
 def grade(ledger: Ledger, name: str) -> Grade | None:
     """Return the grade of one student, or None if tests are still to run."""
-    student = ledger.students[name]
-    if ledger.header is None or (pending_tests(ledger, student) and not ledger.why_held(student.work)):
+    if ledger.header is None:
         return None
-    return grade_so_far(ledger, name)
+    so_far = grade_so_far(ledger, name)
+    return None if so_far.outcome == "not tested" else so_far
 
 
 def grade_so_far(ledger: Ledger, name: str) -> Grade:
     """Return the grade of one student. Tests that are still to run count as not run."""
-    student, header = ledger.students[name], ledger.header
-    assert header, "a folder gets its scale before anything is graded"
+    student = ledger.students[name]
+    held = [ledger.why_held(work) for work in (student.work, *student.history)]
+    inputs = student, held, ledger.header, ledger.deadline, ledger.collected, ledger.trusts_listed_times
+    if name not in ledger.computed or ledger.computed[name][0] != inputs:
+        ledger.computed[name] = (copy(student), *inputs[1:]), _compute(ledger, student)
+    return copy(ledger.computed[name][1])
+
+
+def _scaled_results(ledger: Ledger, student: Student) -> WorkResults:
+    """Return the `final_results` on the folder's scale. Students without results share them."""
+    assert ledger.header, "a folder gets its scale before anything is graded"
     work = student.work
-    results = final_results(ledger, student)
-    tests = rescale(results.tests, header.catalogue, header.settings.policy)
+    key = (
+        id(ledger.header),
+        id(student.results),
+        id(student.wanted),
+        bool(work.digest),
+        work.refused,
+        ledger.why_held(work),
+    )
+    if key not in ledger.scaled:
+        results = final_results(ledger, student)
+        tests = rescale(results.tests, ledger.header.catalogue, ledger.header.settings.policy)
+        alive = ledger.header, student.results, student.wanted  # so that no other object gets one of these ids
+        ledger.scaled[key] = alive, replace(results, tests=tests)
+    return ledger.scaled[key][1]
+
+
+def _compute(ledger: Ledger, student: Student) -> Grade:
+    work, results = student.work, _scaled_results(ledger, student)
+    tests = results.tests
     maximum = max_points(tests)
     corrections = [_scaled(each, maximum) for each in student.adjustments.values() if each.points]
     days = arrival(ledger, student, student.number).days_late if work.digest else None

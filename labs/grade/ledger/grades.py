@@ -1,13 +1,15 @@
 """The grades of a class, as they are written to `results.json`."""
 
+import hashlib
 from collections.abc import Iterable, Mapping, Sequence
+from functools import cached_property, lru_cache
 from typing import Final, Literal, get_args
 
 import msgspec
 
 from labs.sandbox.layers import LayerName
 from labs.scoring.pass_rate import Policy
-from labs.scoring.points import cap_explanations, total
+from labs.scoring.points import SuiteScore, by_suite, cap_explanations
 from labs.scoring.results import (
     Attempt,
     Points,
@@ -45,7 +47,7 @@ ALONE_REMARK: Final = "graded alone, because team "
 """The beginning of the last remark about the work of a member whose partner has uploaded other files."""
 
 
-class RunSetup(msgspec.Struct, frozen=True):
+class RunSetup(msgspec.Struct, frozen=True, gc=False):
     """What a test ran on. After a regrade, or on a cluster, it may differ between the tests of one grade."""
 
     digest: str
@@ -57,7 +59,7 @@ class RunSetup(msgspec.Struct, frozen=True):
     sandbox: bool
 
 
-class TestGrade(TestResult, kw_only=True):
+class TestGrade(TestResult, kw_only=True, gc=False):
     """The result of a test of one submission, as in `lab test --json`, with details that help to understand it."""
 
     points: Points
@@ -119,6 +121,57 @@ class TestGrade(TestResult, kw_only=True):
         # The time is left out, too. A server could leak a secret number by waiting for that many seconds.
         texts = dict.fromkeys(("where", "catches", "replay", "search", "report"), "")
         return msgspec.structs.replace(self, message=message, logs={}, rules=[], diagram=b"", seconds=0.0, **texts)
+
+
+class ScaledTests(list[TestGrade]):
+    """The results of all tests of a grade. They never change, so what follows from them is computed only once."""
+
+    @classmethod
+    def of(cls, tests: Iterable[TestGrade]) -> ScaledTests:
+        """Return `tests` itself if it has this type."""
+        return tests if isinstance(tests, ScaledTests) else cls(tests)
+
+    @cached_property
+    def scores(self) -> list[SuiteScore]:
+        """The score of each suite."""
+        return by_suite(self)
+
+    @cached_property
+    def points(self) -> Points:
+        """The points that count."""
+        return round_points(sum(score.points for score in self.scores))
+
+    @cached_property
+    def is_capped(self) -> bool:
+        """Whether an essential test costs points."""
+        return any(score.points < score.earned for score in self.scores)
+
+    @cached_property
+    def without_verdict(self) -> list[TestGrade]:
+        """The tests that have no verdict."""
+        return [test for test in self if not test.has_verdict]
+
+    @cached_property
+    def versions(self) -> frozenset[tuple[str, str]]:
+        """The id and the version of each test that has a verdict and a known version."""
+        return _shared(frozenset((test.id, test.version) for test in self if test.version and test.has_verdict))
+
+    @cached_property
+    def for_student(self) -> ScaledTests:
+        """What students may see."""
+        has_hidden = any(is_hidden(test.id) for test in self)
+        return ScaledTests(test.for_student() for test in self) if has_hidden else self
+
+    @cached_property
+    def checksum(self) -> bytes:
+        """A hash of all results."""
+        return hashlib.sha256(msgspec.msgpack.encode(self)).digest()
+
+
+@lru_cache(maxsize=16)
+def _shared(value: frozenset[tuple[str, str]]) -> frozenset[tuple[str, str]]:
+    """Return one object for equal values, because most students have the same."""
+    return value
 
 
 class Correction(msgspec.Struct):
@@ -324,6 +377,11 @@ class Grade(msgspec.Struct, kw_only=True):
     tests: list[TestGrade]
 
     @property
+    def scaled(self) -> ScaledTests:
+        """The `tests`, with what follows from them."""
+        return ScaledTests.of(self.tests)
+
+    @property
     def total(self) -> Points:
         """The points that the grade has or would have if it were final. Only an autograder may report these."""
         return points(self.tests, [*self.corrections, self.penalty] if self.penalty else self.corrections)
@@ -382,7 +440,7 @@ class Grade(msgspec.Struct, kw_only=True):
             "no longer in the roster" if self.dropped else "",
             self.note,
             self.lateness,
-            *(cap_explanations(self.tests) if self.points is not None else ()),
+            *(cap_explanations(self.tests) if self.points is not None and self.scaled.is_capped else ()),
             *map(str, self.corrections),
         )
         return "; ".join(remark for remark in remarks if remark)
@@ -400,13 +458,13 @@ class Grade(msgspec.Struct, kw_only=True):
             note = PENDING_REASONS["owner"]
         elif ALONE_REMARK in note:
             note = note.partition(ALONE_REMARK)[0] + "graded without the team"
-        seconds = 0.0 if any(test.hidden for test in self.tests) else self.seconds
-        tests = [test.for_student() for test in self.tests]
+        tests = self.scaled.for_student
+        seconds = 0.0 if any(is_hidden(test.id) for test in tests) else self.seconds
         return msgspec.structs.replace(self, note=note, seconds=seconds, tests=tests, hand_ins=[], questions=[])
 
     def count(self, *statuses: Status) -> int:
         """Return how many of its tests have one of these statuses."""
-        return sum(test.status in statuses for test in self.tests)
+        return len([test for test in self.tests if test.status in statuses])
 
     @property
     def harness_failed(self) -> bool:
@@ -421,13 +479,13 @@ class Grade(msgspec.Struct, kw_only=True):
     @property
     def reports(self) -> dict[str, bool]:
         """The paths of the reports that show its failures, and whether each shows a hidden test."""
-        hidden = {test.report for test in self.tests if test.hidden}
+        hidden = {test.report for test in self.tests if test.report and test.hidden}
         return {test.report: test.report in hidden for test in self.tests if test.report}
 
     @property
     def unclear(self) -> list[TestGrade]:
         """The tests without a verdict."""
-        return [test for test in self.tests if test.is_unclear]
+        return [test for test in self.scaled.without_verdict if test.is_unclear]
 
 
 class GradingStats(msgspec.Struct):
@@ -536,7 +594,7 @@ def _did_not_run(blank: Attempt, why: str) -> TestGrade:
 
 def points(tests: Iterable[TestGrade], corrections: Iterable[Correction] = ()) -> Points:
     """Add the points of these tests and corrections. Return an `int` if the sum is a whole number."""
-    return max(0, round_points(total(tests) + sum(each.points for each in corrections)))
+    return max(0, round_points(ScaledTests.of(tests).points + sum(each.points for each in corrections)))
 
 
 def points_text(number: Points, signed: bool = False) -> str:
@@ -550,15 +608,13 @@ def catalogue_points(tests: Iterable[Attempt]) -> Points:
     return round_points(sum(test.points for test in tests))
 
 
-def rescale(
-    tests: Iterable[TestGrade], catalogue: Iterable[Attempt], policy: Policy, fill: bool = True
-) -> list[TestGrade]:
+def rescale(tests: Iterable[TestGrade], catalogue: Iterable[Attempt], policy: Policy, fill: bool = True) -> ScaledTests:
     """Return these results with the order, points and essential marks of `catalogue`. No test has to run for this.
 
     Results of other tests are dropped. With `fill`, tests without a result count as not run.
     """
     results = {test.id: test for test in tests}
-    scaled = []
+    scaled = ScaledTests()
     for blank in catalogue:
         if not fill and blank.test not in results:
             continue
@@ -566,7 +622,9 @@ def rescale(
         if test.max_points != blank.points:
             earned = round_points(_share_of_points(test, policy) * blank.points)
             test = msgspec.structs.replace(test, points=earned, max_points=blank.points)
-        scaled.append(msgspec.structs.replace(test, essential=blank.essential, stage=blank.stage, rank=blank.rank))
+        if test.essential != blank.essential or test.stage != blank.stage or test.rank != blank.rank:
+            test = msgspec.structs.replace(test, essential=blank.essential, stage=blank.stage, rank=blank.rank)
+        scaled.append(test)
     return scaled
 
 

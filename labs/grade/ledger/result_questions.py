@@ -24,6 +24,7 @@ class ClassResults:
         tested = [grade for grade in grades.values() if grade.outcome in _WITH_RESULTS and not grade.dropped]
         teams = [members[0] for members in by_team(tested, lambda grade: grade)]
         self._versions = _usual_versions(teams)
+        self._usual = frozenset(self._versions.items())
         self._best: dict[str, Grade] = {}
         """The grade with the most points from the tests, for each set of files."""
         for grade in sorted(tested, key=lambda grade: -points(grade.tests)):
@@ -41,9 +42,10 @@ class ClassResults:
         yield from questions or self._about_points(grade)
 
     def _about_versions(self, grade: Grade) -> Iterator[Question]:
-        known = (test for test in grade.tests if test.has_verdict and test.version)
-        other = [test for test in known if test.version != self._versions.get(test.id, test.version)]
-        if other:
+        unusual = grade.scaled.versions - self._usual
+        differing = {test for test, _ in unusual if test in self._versions}
+        if differing:
+            other = [test for test in grade.tests if test.id in differing]
             kind = "hidden test" if all(test.hidden for test in other) else "test"
             text = (
                 f"the rest of the class had another version of {pluralize(len(other), kind)}, "
@@ -75,10 +77,10 @@ def _files(grade: Grade) -> str:
 def _usual_versions(grades: Iterable[Grade]) -> dict[str, str]:
     """Return the version of each test that most of these grades had. In a tie, it is the one that ran first."""
     counts: dict[str, Counter[str]] = defaultdict(Counter)
-    for grade in sorted(grades, key=lambda grade: grade.began):
-        for test in grade.tests:
-            if test.has_verdict and test.version:
-                counts[test.id][test.version] += 1
+    in_order = sorted(grades, key=lambda grade: grade.began)
+    for versions, count in Counter(grade.scaled.versions for grade in in_order).items():
+        for test, version in versions:
+            counts[test][version] += count
     return {test: versions.most_common(1)[0][0] for test, versions in counts.items()}
 
 
@@ -94,9 +96,11 @@ def _why_not_tested(grade: Grade) -> str:
 
 def without_verdict(grade: Grade) -> list[TestGrade]:
     """Return the tests without a verdict. If the work lacks a whole suite, that is a verdict on its tests."""
+    tests = grade.scaled.without_verdict
+    if not tests or grade.outcome != "graded":
+        return tests
     begun = {test.suite for test in grade.tests if test.ran}
-    is_complete = grade.outcome == "graded"
-    return [test for test in grade.tests if not test.has_verdict and (test.suite in begun or not is_complete)]
+    return [test for test in tests if test.suite in begun]
 
 
 def _about_verdicts(grade: Grade) -> Iterator[Question]:

@@ -1,7 +1,10 @@
 """The page of a class: the distribution of points, the tests that fail most, all grades, and how long it took."""
 
 import statistics
+from functools import cache
 from typing import Final, NamedTuple
+
+from markupsafe import Markup, escape
 
 from labs.grade.ledger.facts import by_team
 from labs.grade.ledger.grades import OUTCOMES, ClassResult, Grade, GradingStats, TestGrade, points_text
@@ -9,7 +12,8 @@ from labs.grade.ledger.shared_questions import SharedQuestion
 from labs.grade.ledger.suggested_commands import CommandBuilder
 from labs.grade.output.formatting import STATUS_LABELS, format_duration
 from labs.grade.output.result_files import STUDENTS_FOLDER
-from labs.scoring.points import ESSENTIAL_RULE, SuiteScore, by_suite
+from labs.scoring.points import ESSENTIAL_RULE, SuiteScore
+from labs.scoring.results import Status
 from labs.support.html import render
 from labs.support.text import pluralize
 
@@ -42,17 +46,36 @@ def page(result: ClassResult, questions: list[SharedQuestion], commands: Command
         graded=[members for members in teams if members[0].has_results],
         grading_stats=[(stats, _graded_in(stats, team_grades)) for stats in result.grading_stats if stats.seconds],
         marks=STATUS_LABELS,
+        map_cells=_map_cells,
         format_duration=format_duration,
         pluralize=pluralize,
         points_text=points_text,
     )
 
 
+def _map_cells(grade: Grade) -> Markup:
+    """Return a grade's cells in the table of all results. The template would need a second for 1,000 students."""
+    owner = str(escape(grade.team or grade.id))
+    cells, suite = [], ""
+    for test in grade.tests:
+        cells.append(owner.join(_map_cell(test.title, test.status, test.suite != suite)))
+        suite = test.suite
+    return Markup("".join(cells))
+
+
+@cache
+def _map_cell(title: str, status: Status, begins_suite: bool) -> tuple[str, str]:
+    """Return the HTML of a cell before and after the name of its owner."""
+    sign, description = STATUS_LABELS[status]
+    kind = f"{status} first" if begins_suite else status
+    return f'<td class="{kind}" title="', f': {escape(title)}: {description}">{"" if status == "passed" else sign}</td>'
+
+
 def _limited_suites(teams: list[list[Grade]]) -> list[tuple[list[Grade], SuiteScore]]:
     """Return `(grades of a team, score of a suite)` wherever an essential test caps the team's points in a suite."""
     limited = []
     for members in teams:
-        limited += [(members, score) for score in by_suite(members[0].tests) if _is_limited(score)]
+        limited += [(members, score) for score in members[0].scaled.scores if _is_limited(score)]
     return limited
 
 

@@ -17,7 +17,7 @@ from labs.grade.ledger.compute_grades import Ledger
 from labs.grade.ledger.grades import Grade
 from labs.grade.ledger.student import Student
 from labs.grade.output import result_files
-from labs.grade.output.team_grade import team_grade
+from labs.grade.output.team_grade import common_grade, team_grade
 from labs.support.files import remove_if_empty
 
 MAX_NAME_BYTES: Final = 200
@@ -79,7 +79,7 @@ def plan(ledger: Ledger, grades: Mapping[str, Grade], export: ExportPlan | None)
     with_own_points = []
     for address, members in pages.items():
         if address.is_shared:
-            shown = team_grade(ledger, members, ()).points
+            shown = common_grade(ledger, members).total
             with_own_points += [name for name in readers[address] if grades[name].points != shown]
     return FeedbackPlan(platform.name, platform.feedback, pages, left_out, sorted(with_own_points))
 
@@ -95,11 +95,24 @@ def write(out: Path, feedback: FeedbackPlan, ledger: Ledger, export: ExportPlan 
             result_files.write_page(pages[address], grade, lab, is_for_team=True)
     _remove_other_pages(out / result_files.TEAMS_FOLDER, pages.values())
     if feedback.format and pages:
-        files = {each.path: feedback.format.pack(each.path, page.read_bytes()) for each, page in pages.items()}
-        result_files.write_file(out / result_files.FEEDBACK_FILE, reproducible.archive(".zip", files))
+        _write_archive(out, feedback.format, {address.path: page for address, page in pages.items()})
     else:
         (out / result_files.FEEDBACK_FILE).unlink(missing_ok=True)
     _write_folder(out, {} if feedback.format else pages, feedback, ledger)
+
+
+def _write_archive(out: Path, format_: FeedbackFormat, pages: Mapping[str, Path]) -> None:
+    """Write the archive, unless a stamp shows that it has these pages. Compressing them takes long."""
+    file, stamp_file = out / result_files.FEEDBACK_FILE, out / ".feedback-stamp"
+    content = unpacking.checksum({Path(name): page for name, page in pages.items()})
+
+    def stamp() -> bytes:
+        return (content + unpacking.checksum({Path(): file})).encode()
+
+    if not (file.is_file() and stamp_file.is_file() and stamp_file.read_bytes() == stamp()):
+        files = {name: format_.pack(name, page.read_bytes()) for name, page in pages.items()}
+        result_files.write_file(file, reproducible.archive(".zip", files))
+        result_files.write_file(stamp_file, stamp())
 
 
 def _write_folder(out: Path, pages: Mapping[Address, Path], feedback: FeedbackPlan, ledger: Ledger) -> None:

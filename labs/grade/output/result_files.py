@@ -1,13 +1,17 @@
 """Write the files of an output folder from the grades. Files that would not change are left alone."""
 
 import csv
+import filecmp
+import html
 import io
+import os
 import re
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from functools import cache
 from pathlib import Path
 from typing import Final
-from xml.etree import ElementTree
 
 import msgspec
 
@@ -39,7 +43,8 @@ RUNS_FOLDER: Final = "runs"
 SUBMISSIONS_FOLDER: Final = "submissions"
 HAND_INS_FOLDER: Final = "hand-ins"
 
-_NOT_IN_XML: Final = re.compile(r"[^\t\n\r -\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
+_NOT_IN_XML: Final = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
+_IN_ATTRIBUTES: Final = str.maketrans({'"': "&quot;", "\t": "&#09;", "\n": "&#10;", "\r": "&#13;"})
 
 
 def write_roster(out: Path, content: bytes, earlier: kept_columns.Memory) -> None:
@@ -53,10 +58,10 @@ def write_roster(out: Path, content: bytes, earlier: kept_columns.Memory) -> Non
 
 def write_class(out: Path, result: ClassResult, page: str) -> None:
     """Write the files about the whole class. `page` is its HTML page."""
-    write_file(out / RESULTS_FILE, _json(result))
+    _write_in_parts(out / RESULTS_FILE, _class_json(result))
     write_file(out / GRADES_FILE, grade_book(result).encode())
     write_file(out / TESTS_FILE, points_by_test(result).encode())
-    write_file(out / JUNIT_FILE, junit(result))
+    _write_in_parts(out / JUNIT_FILE, map(str.encode, junit(result)))
     write_file(out / CLASS_PAGE, page.encode())
 
 
@@ -71,12 +76,17 @@ def write_import(out: Path, plan: gradebook_export.ExportPlan | None) -> None:
 
 def write_student(out: Path, grade: Grade, lab: str = "") -> None:
     """Write the files about one submission. `lab` names the graded lab."""
-    write_page(student_page_file(out, grade.folder), grade.for_student(), lab)
-    file = out / GRADESCOPE_FOLDER / f"{grade.folder}.json"
+    shown, page, file = grade.for_student(), student_page_file(out, grade.folder), _gradescope_file(out, grade.folder)
     if grade.points is None:
         file.unlink(missing_ok=True)
-    else:
-        write_file(file, _json(gradescope.results(grade.for_student(), lab)))
+    elif not (file.is_file() and _has_stamp(page, student_page.cache_stamp(shown, lab))):
+        page.unlink(missing_ok=True)  # its stamp stands for both files, even if this command is killed
+        write_file(file, _json(gradescope.results(shown, lab)))
+    write_page(page, shown, lab)
+
+
+def _gradescope_file(out: Path, folder: str) -> Path:
+    return out / GRADESCOPE_FOLDER / f"{folder}.json"
 
 
 def student_page_file(out: Path, folder: str) -> Path:
@@ -87,8 +97,15 @@ def student_page_file(out: Path, folder: str) -> Path:
 def write_page(file: Path, shown: Grade, lab: str, is_for_team: bool = False) -> None:
     """Write the page of a student or a team, unless it is up to date."""
     stamp = student_page.cache_stamp(shown, lab)
-    if not (file.is_file() and file.read_bytes().endswith(stamp)):
+    if not _has_stamp(file, stamp):
         write_file(file, student_page.page(shown, lab, is_for_team).encode() + stamp)
+
+
+def _has_stamp(file: Path, stamp: bytes) -> bool:
+    with suppress(OSError), file.open("rb", buffering=0) as page:
+        page.seek(-len(stamp), os.SEEK_END)
+        return page.read() == stamp
+    return False
 
 
 def write_table(file: Path, head: list[str], rows: Iterable[list[str]]) -> None:
@@ -100,7 +117,7 @@ def write_table(file: Path, head: list[str], rows: Iterable[list[str]]) -> None:
 def remove_student(out: Path, folder: str) -> None:
     """Delete the files that `write_student` has written."""
     student_page_file(out, folder).unlink(missing_ok=True)
-    (out / GRADESCOPE_FOLDER / f"{folder}.json").unlink(missing_ok=True)
+    _gradescope_file(out, folder).unlink(missing_ok=True)
 
 
 def write_autograder_result(file: Path, grade: Grade, lab: str) -> None:
@@ -113,12 +130,37 @@ def _json(value: object) -> bytes:
     return msgspec.json.format(msgspec.json.encode(value), indent=2) + b"\n"
 
 
+def _class_json(result: ClassResult) -> Iterator[bytes]:
+    """Yield `_json(result)` grade by grade. It has a hundred kilobytes for each."""
+    start, end = _json(msgspec.structs.replace(result, submissions=[])).split(b'"submissions": []')
+    yield start + b'"submissions": ['
+    for number, grade in enumerate(result.submissions):
+        yield b"," if number else b""
+        yield _json([[grade]]).removeprefix(b"[\n  [").removesuffix(b"\n  ]\n]\n")  # the lists indent it
+    yield (b"\n  ]" if result.submissions else b"]") + end
+
+
+def _write_in_parts(file: Path, parts: Iterable[bytes]) -> None:
+    draft = _draft(file)
+    with draft.open("wb") as stream:
+        stream.writelines(parts)
+    filecmp.clear_cache()
+    if file.is_file() and filecmp.cmp(file, draft, shallow=False):
+        draft.unlink()
+    else:
+        draft.replace(file)
+
+
+def _draft(file: Path) -> Path:
+    file.parent.mkdir(parents=True, exist_ok=True)
+    return file.with_name(f".{file.name}.draft")
+
+
 def write_file(file: Path, content: bytes, mode: int = 0o666) -> None:
     """Write a file, unless it has this content already. Other programs never see a half-written file."""
-    if file.is_file() and file.read_bytes() == content:
+    if file.is_file() and file.stat().st_size == len(content) and file.read_bytes() == content:
         return
-    file.parent.mkdir(parents=True, exist_ok=True)
-    draft = file.with_name(f".{file.name}.draft")
+    draft = _draft(file)
     draft.touch(mode)
     draft.write_bytes(content)
     draft.replace(file)
@@ -161,7 +203,7 @@ def points_by_test(result: ClassResult) -> str:
     table.writerow(map(spreadsheet.escape_formula, ["id", "name", *_test_headings(tests)]))
     for grade in result.submissions:
         points = ["" if grade.points is None else f"{test.points:g}" for test in grade.tests]
-        table.writerow(map(spreadsheet.escape_formula, [grade.id, grade.name, *points]))
+        table.writerow([*map(spreadsheet.escape_formula, (grade.id, grade.name)), *points])
     return text.getvalue()
 
 
@@ -178,34 +220,33 @@ def _test_headings(tests: list[TestGrade]) -> list[str]:
 # --- junit.xml -------------------------------------------------------------------------------------------------------
 
 
-def junit(result: ClassResult) -> bytes:
-    """Return JUnit XML with a suite for each student and a case for each test."""
-    suites = ElementTree.Element("testsuites", name=result.lab)
+def junit(result: ClassResult) -> Iterator[str]:
+    """Yield the lines of JUnit XML with a suite for each student and a case for each test."""
+    yield f'<?xml version="1.0" encoding="utf-8"?>\n<testsuites name="{_attribute(result.lab)}">\n'
     for grade in result.submissions:
-        counts = {
-            "tests": len(grade.tests),
-            "failures": grade.count("failed"),
-            "errors": grade.count("error", "inconclusive"),
-            "skipped": grade.count("skipped"),
-        }
-        suite = ElementTree.SubElement(suites, "testsuite", name=_xml(grade.id), time=f"{grade.seconds:.3f}")
-        for name, count in counts.items():
-            suite.set(name, str(count))
-        for test in grade.tests:
-            _case(suite, test)
-    ElementTree.indent(suites)
-    return b'<?xml version="1.0" encoding="utf-8"?>\n' + ElementTree.tostring(suites, "unicode").encode() + b"\n"
+        statuses = Counter([test.status for test in grade.tests])
+        yield (
+            f'  <testsuite name="{_attribute(grade.id)}" time="{grade.seconds:.3f}" tests="{len(grade.tests)}" '
+            f'failures="{statuses["failed"]}" errors="{statuses["error"] + statuses["inconclusive"]}" '
+            f'skipped="{statuses["skipped"]}">\n{"".join(map(_case, grade.tests))}  </testsuite>\n'
+        )
+    yield "</testsuites>\n"
 
 
-def _case(suite: ElementTree.Element, test: TestGrade) -> None:
-    name = test.id.rpartition("::")[2]
-    case = ElementTree.SubElement(suite, "testcase", classname=test.suite, name=name, time=f"{test.seconds:.3f}")
-    kind = {"failed": "failure", "error": "error", "inconclusive": "error", "skipped": "skipped"}.get(test.status)
-    if kind:
-        why = ElementTree.SubElement(case, kind, message=_xml(f"{test.status}: {test.title}"))
-        why.text = _xml("\n".join(line for line in (test.message, test.where) if line))
+def _case(test: TestGrade) -> str:
+    case = f'    <testcase {_case_name(test.suite, test.id)} time="{test.seconds:.3f}"'
+    if test.status == "passed":
+        return f"{case} />\n"
+    kind = {"failed": "failure", "skipped": "skipped"}.get(test.status, "error")
+    text = html.escape(_NOT_IN_XML.sub("?", "\n".join(filter(None, (test.message, test.where)))), quote=False)
+    end = f">{text}</{kind}>" if text else " />"
+    return f'{case}>\n      <{kind} message="{test.status}: {_attribute(test.title)}"{end}\n    </testcase>\n'
 
 
-def _xml(text: str) -> str:
-    """Replace characters that are not allowed in XML."""
-    return _NOT_IN_XML.sub("?", text)
+@cache
+def _case_name(suite: str, test: str) -> str:
+    return f'classname="{_attribute(suite)}" name="{_attribute(test.rpartition("::")[2])}"'
+
+
+def _attribute(text: str) -> str:
+    return html.escape(_NOT_IN_XML.sub("?", text), quote=False).translate(_IN_ATTRIBUTES)

@@ -66,7 +66,8 @@ def cache_stamp(grade: Grade, lab: str) -> bytes:
 
     Drawing the diagrams of a large class takes many seconds, so a page with the right stamp is not made again.
     """
-    checksum = hashlib.sha256(code_digest() + msgspec.json.encode([grade, lab]))
+    rest = msgspec.structs.replace(grade, tests=[])
+    checksum = hashlib.sha256(code_digest() + grade.scaled.checksum + msgspec.json.encode([rest, lab]))
     return f"\n<!-- {checksum.hexdigest()} -->\n".encode()
 
 

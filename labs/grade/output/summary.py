@@ -75,8 +75,10 @@ def notes(course: Course, result: ClassResult, commands: CommandBuilder, export:
 def _is_from_older_tests(course: Course, grade: Grade, hidden_versions: Mapping[str, str]) -> bool:
     """Whether a test or the harness has changed since it gave this grade. An unknown version counts as older."""
     tested = [test for test in grade.tests if test.ran or test.suite_version]
-    has_older_suite = any(test.suite_version != suite_version(course, test.suite) for test in tested)
-    has_older_hidden_test = any(hidden_versions.get(test.id) not in (None, "", test.version) for test in tested)
+    suites = {(test.suite, test.suite_version) for test in tested}
+    has_older_suite = any(version != suite_version(course, suite) for suite, version in suites)
+    hidden = (test for test in tested if hidden_versions.get(test.id))
+    has_older_hidden_test = bool(hidden_versions) and any(hidden_versions[test.id] != test.version for test in hidden)
     return grade.outcome != "held" and (has_older_suite or has_older_hidden_test)
 
 

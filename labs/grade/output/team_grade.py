@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from labs.grade.intake.name_comparison import letters_of, words_of
 from labs.grade.ledger import compute_grades
 from labs.grade.ledger.compute_grades import Ledger
-from labs.grade.ledger.facts import Adjustment, Extension
+from labs.grade.ledger.facts import Adjustment, Extension, Work
 from labs.grade.ledger.grades import Grade
 from labs.grade.ledger.student import Student
 
@@ -26,29 +26,36 @@ def team_grade(ledger: Ledger, members: Sequence[str], labels: Iterable[str]) ->
 
     `labels` are their names and ids in the roster. The grade has none of them, and is named after the team.
     """
+    first = ledger.students[members[0]].work
+    words = _personal_words([*labels, *members, *(ledger.students[name].work.name for name in members)])
+    work = replace(first, remark=_hide(first.remark, words), refused=_hide(first.refused, words))
+    grade = common_grade(ledger, members, work)
+    team = work.team if _hide(work.team, words) == work.team else ""
+    tests = grade.tests
+    if any(test.before is not None for test in tests):
+        tests = [replace(test, before=None) for test in tests]
+    return replace(
+        grade, id="", name="", folder="", source="", team=team, tests=tests, points=grade.total
+    ).for_student()
+
+
+def common_grade(ledger: Ledger, members: Sequence[str], work: Work | None = None) -> Grade:
+    """Return the first member's grade without what is personal. `work` replaces this member's."""
     students = [ledger.students[name] for name in members]
-    first = students[0]
-    words = _personal_words([*labels, *members, *(each.work.name for each in students)])
-    work = replace(first.work, remark=_hide(first.work.remark, words), refused=_hide(first.work.refused, words))
-    results = first.results
-    if results:  # its note may end with the remark
+    first, results = students[0], students[0].results
+    if results and first.work.remark:  # its note may end with the remark
         results = replace(results, note=results.note.removesuffix(first.work.remark).removesuffix("; "))
     common = ledger.of([])
-    common.students[work.id] = replace_fields(
+    common.students[first.work.id] = replace_fields(
         first,
-        work=work,
+        work=work or first.work,
         results=results,
         adjustments=_common_corrections(students),
         extension=_common_extension(students),
         before=None,
         stated=None,
     )
-    grade = compute_grades.grade_so_far(common, work.id)
-    team = work.team if _hide(work.team, words) == work.team else ""
-    tests = [replace(test, before=None) for test in grade.tests]
-    return replace(
-        grade, id="", name="", folder="", source="", team=team, tests=tests, points=grade.total
-    ).for_student()
+    return compute_grades.grade_so_far(common, first.work.id)
 
 
 def _common_corrections(students: list[Student]) -> dict[str, Adjustment]:
