@@ -252,10 +252,11 @@ def files_in(top: Path, follow_links: bool = False) -> FileMap:
     files: FileMap = {}
     for parent, folders, names in os.walk(top, followlinks=follow_links):
         folders[:] = sorted(set(folders) - _ignored(parent, folders))
+        below = Path(parent).relative_to(top)
         for name in sorted(set(names) - _ignored(parent, names)):
             path = Path(parent, name)
             if path.is_file() and (follow_links or not path.is_symlink()):
-                files[path.relative_to(top)] = path
+                files[below / name] = path
     return files
 
 

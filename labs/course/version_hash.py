@@ -122,5 +122,7 @@ def _given_files(course: Course, labs: Iterable[Lab]) -> dict[str, Path]:
 
 
 def _hash(files: dict[str, Path]) -> str:
-    content = b"".join(f"{name}\0".encode() + files[name].read_bytes() for name in sorted(files))
-    return hashlib.sha256(content).hexdigest()[:8]
+    checksum = hashlib.sha256()
+    for name in sorted(files):
+        checksum.update(f"{name}\0".encode() + files[name].read_bytes())
+    return checksum.hexdigest()[:8]

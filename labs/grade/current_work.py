@@ -1,5 +1,6 @@
 """Decide which work each student has from now on, given the work that a `lab grade` has found."""
 
+from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from os.path import abspath, lexists
 from pathlib import Path
@@ -73,7 +74,10 @@ def current_works(
             works[name] = old if old.digest and old.digest == new.digest else replace(new, name=old.name)
         else:
             works[name] = replace(new, name=old.name) if old and new.name == new.id else new
-    return {name: _with_team(work, works, known) if work.team else work for name, work in works.items()}
+    members = defaultdict(list)
+    for work in works.values():
+        members[work.team].append(work)
+    return {name: _with_team(work, members[work.team], known) if work.team else work for name, work in works.items()}
 
 
 def retained_work(new: Work, ledger: Ledger, teams: TeamByStudent) -> tuple[Work, counted_hand_in.Objection] | None:
@@ -246,12 +250,11 @@ def _kept(old: Work, new: Work, known: WorkByStudent, teams: TeamByStudent) -> W
     return replace(old, name=name, team=team, doubt="", by=by, split_team=new.split_team)
 
 
-def _with_team(work: Work, everybody: WorkByStudent, known: WorkByStudent) -> Work:
+def _with_team(work: Work, members: list[Work], known: WorkByStudent) -> Work:
     """Return the work of a member of a team. A member who has handed in nothing gets the work of a partner.
 
     A team can have only one work. If its members have different ones, staff are asked, or the members are graded alone.
     """
-    members = [each for each in everybody.values() if _were_team(work, each)]
     teammates = [each for each in members if not _is_absent(each) and not each.doubt]
     if len({each.content for each in teammates}) <= 1:
         if not teammates or (work.doubt and not _is_absent(work)):

@@ -359,7 +359,8 @@ class Ledger:
 
     def _regrade(self, fact: Regraded) -> None:
         old_grades = grades(self)
-        self.header = fact.header or self.header
+        if fact.header:
+            self.header, self.scaled = fact.header, {}
         assert self.header, "only a folder with a scale can be graded again"
         catalogue, policy = self.header.catalogue, self.header.settings.policy
         for name, old_grade in old_grades.items():

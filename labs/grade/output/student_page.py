@@ -12,7 +12,6 @@ import msgspec
 from labs.grade.ledger.grades import Grade, points, points_text
 from labs.grade.output import provenance
 from labs.grade.output.formatting import STATUS_LABELS, format_duration
-from labs.report import saved_diagrams
 from labs.scoring.failure_headlines import headline, unimplemented_headline
 from labs.scoring.points import by_suite, percent
 from labs.scoring.results import HINT_PREFIX, failures_in_order, rules_line
@@ -20,6 +19,7 @@ from labs.scoring.server_errors import find_unimplemented
 from labs.support.html import render
 from labs.support.paths import HARNESS_FOLDER
 from labs.support.text import pluralize
+lazy from labs.report import saved_diagrams
 
 MAX_EXPANDED_FAILURES: Final = 4
 """If a page has more failures than this, each explanation opens with a click."""
