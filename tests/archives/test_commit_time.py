@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from labs.archives.commit_time import last_commit_time
+from labs.archives.commit_time import checksum, last_commit_time
 from labs.archives.limited_process import SubmissionRefused
 from tests.update.repositories import sh
 
@@ -53,3 +53,11 @@ def test_only_a_repository_needs_git(clone, monkeypatch):
         time_of(clone)
     shutil.rmtree(clone / ".git")
     assert time_of(clone) == ""
+
+
+def test_the_checksum_notices_a_new_commit_but_no_compiled_file(clone):
+    first = checksum(clone, (), None)
+    sh(clone, "mkdir __pycache__ && echo x > __pycache__/lab.pyc && git status")
+    assert checksum(clone, (), None) == first
+    sh(clone, "git commit -q --allow-empty -m again")
+    assert checksum(clone, (), None) != first

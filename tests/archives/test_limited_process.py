@@ -8,7 +8,7 @@ import time
 import pytest
 
 from labs.archives import limited_process
-from labs.archives.limited_process import MAX_EXTRA_MEMORY_BYTES, SubmissionRefused, run_with_limits
+from labs.archives.limited_process import MAX_EXTRA_MEMORY_BYTES, SubmissionRefused, map_with_limits, run_with_limits
 from labs.support import awake_clock
 
 
@@ -46,3 +46,15 @@ def test_the_memory_of_the_grader_does_not_count_towards_the_limit() -> None:
     """Otherwise, all submissions would be refused once the grades of a class need much memory."""
     with mmap.mmap(-1, MAX_EXTRA_MEMORY_BYTES, flags=mmap.MAP_PRIVATE):
         assert run_with_limits(lambda: len(bytes(MAX_EXTRA_MEMORY_BYTES // 4))) == MAX_EXTRA_MEMORY_BYTES // 4
+
+
+def double_unless_harmful(number: int) -> int | None:
+    try:
+        return run_with_limits(lambda: os._exit(1) if number == 3 else 2 * number // (number != 20))
+    except SubmissionRefused:
+        return None
+
+
+def test_a_harmful_item_costs_the_others_in_its_batch_nothing() -> None:
+    expected = [None if number in (3, 20) else 2 * number for number in range(24)]
+    assert list(map_with_limits(double_unless_harmful, range(24))) == expected

@@ -538,7 +538,9 @@ def grades(ledger: Ledger) -> dict[str, Grade]:
 
 def grade(ledger: Ledger, name: str) -> Grade | None:
     """Return the grade of one student, or None if tests are still to run."""
-    if ledger.header is None:
+    student = ledger.students[name]
+    is_waiting = student.work.digest and not student.results and not ledger.why_held(student.work)
+    if ledger.header is None or is_waiting:
         return None
     so_far = grade_so_far(ledger, name)
     return None if so_far.outcome == "not tested" else so_far
