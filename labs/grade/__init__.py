@@ -1,13 +1,16 @@
 """`lab grade`: grade many submissions, each with its own `lab test`.
 
-* `grade_command`: The command `lab grade`. `record_hand_ins` turns its submissions into facts, after `team_uploads`
-  has combined those of each team. `time_hints` adds what else is known about their times, and `wrong_lab` refuses those
-  of another lab. `dry_run` only shows them.
-* `regrade`: The command `lab regrade`. `student_lookup` finds its students, `corrections` reads its manual
-  corrections, `deadline_options` its times, and `choose_hand_in` lists hand-ins and lets another one count.
-* `compare_choices`, `missing_labs`: For both commands, find the work that was written for other settings, or that needs
-  `--reference`.
-* `upgrade`, `folder_access`: For both commands, open the folder of an earlier release, and keep other users out.
+Each command reads the journal, makes a `plan`, and then carries it out:
+
+* `upgrade`: Reads a journal of any format.
+* `grade_command`: Plans a `lab grade`. `make_plan` has the steps in order. `team_uploads` makes one hand-in of
+  the uploads of a team, `wrong_lab` refuses those of another lab, and `current_work` decides which work counts.
+  `record_hand_ins` turns that into facts, with what `time_hints` knows about their times. `dry_run` lists the work.
+* `regrade`: Plans one of the `regrade_tasks`. `student_lookup` finds its students, `corrections` reads its manual
+  corrections, and `deadline_options` its times. `choose_hand_in` lets another hand-in count, and `run_again` brings in
+  new results or points.
+* `compare_choices`: For both commands, finds the work that was written for other settings.
+* `plan`: Shows a plan, or commits it and runs the missing tests. `folder_access` locks the folder meanwhile.
 
 Each folder imports only those above it in this list:
 

@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from labs.grade.ledger.journal import JOURNAL_FILE, Journal
+from labs.grade.running.submission_store import SCRATCH_PREFIX
 from labs.support import disk_space, file_locks
 from labs.support.exit_status import BadUsage
 from labs.support.files import is_empty
@@ -18,7 +19,8 @@ from labs.support.text import printable_line
 
 def check(out: Path, sources: Iterable[Path]) -> None:
     """Raise `BadUsage` unless this folder can get the grades of the submissions at these real paths."""
-    if out.exists() and not (out.is_dir() and ((out / JOURNAL_FILE).is_file() or is_empty(out))):
+    leftovers = {folder.name for folder in out.glob(f"{SCRATCH_PREFIX}*")}
+    if out.exists() and not (out.is_dir() and ((out / JOURNAL_FILE).is_file() or is_empty(out, leftovers))):
         raise BadUsage(
             f"expected a new or empty folder for --out, or one of an earlier lab grade, but {out} is neither"
         )
@@ -50,6 +52,7 @@ def writing(journal: Journal) -> Iterator[None]:
     with locked(out):
         if file.stat().st_size != journal.size:
             raise BadUsage(f"another command has changed {out} meanwhile. Run yours again")
+        _close(out)
         try:
             yield
         finally:
@@ -81,7 +84,7 @@ def locked(folder: Path) -> Iterator[None]:
             ) from None
 
 
-def close(out: Path) -> None:
+def _close(out: Path) -> None:
     """Close a folder that is open to all users, and say so. A folder that staff have opened to its group stays."""
     mode = out.stat().st_mode
     if not mode & stat.S_IRWXO:

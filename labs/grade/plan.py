@@ -67,8 +67,11 @@ class Plan:
     is_routine: bool = False
     """Whether its summary has only what is new."""
     is_autograder: bool = False
+    """Whether a student waits for the result, so that no staff can be asked."""
     gradescope: Path | None = None
+    """The file that gets the results so far."""
     dry_answer: summary.AnswerCommand | None = None
+    """Returns the command with which a question of a dry run can be answered."""
 
     @property
     def ledger(self) -> Ledger:
@@ -85,9 +88,8 @@ class Plan:
         runs = [run for stage in GradingStage for run in compute_grades.pending_runs(self.ledger, stage)]
         self.runs_tests = bool(runs)
         if runs and self.is_dry_run:
-            self.lines.append(
-                f"Tests would run for {', '.join(sorted({work.id for run in runs for work in run.team}))}"
-            )
+            waiting = sorted({work.id for run in runs for work in run.team})
+            self.lines.append(f"Tests would run for {', '.join(waiting)}")
 
 
 def carry_out(plan: Plan) -> int:
@@ -115,7 +117,6 @@ def commit(plan: Plan) -> None:
     """Write the submissions, the facts and the roster of a plan. The folder must be open for `writing`."""
     journal, out = plan.journal, plan.journal.folder
     before, after = journal.at_start.works, journal.ledger.works
-    folder_access.close(out)
     if plan.files:
         copy_submissions.copy_all(journal.course, *plan.files)
     for name in before.keys() - after.keys():

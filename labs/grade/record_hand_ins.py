@@ -32,60 +32,50 @@ def record(
     `has_labels` is false if they lack the students' names and teams, because the roster could not be used. `handed_in`
     is the time of `--handed-in`, or "".
     """
-    before = plan.ledger.after()
+    before, note = plan.ledger.after(), plan.journal.note
     if received:
-        _record_works(plan, before, received, graded, sources, has_labels, handed_in)
-        collected = time_hints.collect_time_hints(before, plan.ledger, received, plan.roster is not None, now())
+        attempts = _attempts(received, graded, before)
+        found = _newest(attempts, received, before, handed_in)
+        dropped, listed_sources = _compare_rosters(plan, received)
+        found = _without_dropped(found, dropped, before)
+        searched = [*sources, *current_work.replaced_downloads(found, before)]
+        works = current_work.current_works(found, before, searched, set() if sources else listed_sources, has_labels)
+        plan.lines += [*_lines(_replaced_work(found, works, before, sources)), *_about_repositories(received, found)]
+        known, time = before.works, now()
+        for old in current_work.withdrawn(works, known, searched) if has_labels else ():
+            plan.lines.append(f"{old.id} matched no student and is no longer there, so its grade is dropped")
+            note(Withdrawn(old.id, time))
+        if others := _other_new_attempts(found, attempts, before):
+            note(SetAside(others, time))
+        if changed := [work for name, work in works.items() if work != known.get(name)]:
+            note(HandedIn(changed, time))
+        _set_aside(plan, current_work.set_aside(found, works, before, has_labels))
+        collected = time_hints.collect_time_hints(before, plan.ledger, received, plan.roster is not None, time)
         if collected.hints or collected.extensions:
-            plan.journal.note(collected)
+            note(collected)
     if handed_in and (students := _students_to_redate(plan, before, received, handed_in)):
-        plan.journal.note(DatesChanged([], dict.fromkeys(students, handed_in), now()))
+        note(DatesChanged([], dict.fromkeys(students, handed_in), now()))
 
 
-def _record_works(
-    plan: Plan,
-    ledger: Ledger,
-    received: list[Submission],
-    graded: set[str],
-    sources: Sequence[Path],
-    has_labels: bool,
-    handed_in: str,
-) -> None:
-    """Note who has left the class, which work counts from now on, and which is set aside. `ledger` has none of it."""
-    attempts = _attempts(received, graded, ledger)
+def _newest(attempts: dict[str, list[Work]], received: list[Submission], ledger: Ledger, time: str) -> dict[str, Work]:
+    """Return each student's newest attempt. If it is new and has no time, it gets the `time` of `--handed-in`."""
     newest = {name: counted_hand_in.newest(works) for name, works in attempts.items()}
     found = current_work.with_platform_teams(newest, ledger)
     undatable = {each.entry.id for each in received if _was_refused(each, ledger)}
     for name, work in found.items():
         if _needs_time(work) and not ledger.number_of(work) and name not in undatable:
-            found[name] = replace(work, dated=handed_in)
-    dropped_before = {name for name, student in ledger.students.items() if student.dropped}
-    dropped, listed_sources = dropped_before, set[str]()
-    if plan.roster:
-        dropped, listed_sources = _compare_rosters(plan, received, dropped_before)
-    found = _without_dropped(found, dropped, ledger)
-    searched = [*sources, *current_work.replaced_downloads(found, ledger)]
-    works = current_work.current_works(found, ledger, searched, set() if sources else listed_sources, has_labels)
-    known, time, note = ledger.works, now(), plan.journal.note
-    plan.lines += _lines(_replaced_work(found, works, ledger, sources))
+            found[name] = replace(work, dated=time)
+    return found
+
+
+def _about_repositories(received: list[Submission], found: WorkByStudent) -> Iterator[str]:
     if moved_on := [each.entry.id for each in received if each.has_moved_on]:
-        plan.lines.append(f"Changes that the graded tests do not use are ignored for {abbreviated_list(moved_on)}")
-    plan.lines += _lines(
+        yield f"Changes that the graded tests do not use are ignored for {abbreviated_list(moved_on)}"
+    yield from _lines(
         (found[each.entry.id], f"the new attempt changes {abbreviated_list(list(each.changed))}")
         for each in received
         if each.changed and found[each.entry.id].is_usable
     )
-    if dropped != dropped_before:
-        note(Dropped(sorted(dropped), time))
-    if has_labels:
-        for old in current_work.withdrawn(works, known, searched):
-            plan.lines.append(f"{old.id} matched no student and is no longer there, so its grade is dropped")
-            note(Withdrawn(old.id, time))
-    if others := _other_new_attempts(found, attempts, ledger):
-        note(SetAside(others, time))
-    if changed := [work for name, work in works.items() if work != known.get(name)]:
-        note(HandedIn(changed, time))
-    _set_aside(plan, current_work.set_aside(found, works, ledger, has_labels))
 
 
 def _attempts(received: list[Submission], graded: set[str], ledger: Ledger) -> dict[str, list[Work]]:
@@ -129,10 +119,10 @@ def _without_dropped(found: WorkByStudent, dropped: set[str], ledger: Ledger) ->
 def _students_to_redate(plan: Plan, before: Ledger, received: list[Submission], time: str) -> list[str]:
     """Return the students whose already recorded work gets the `time` of `--handed-in`. Raises `BadUsage`.
 
-    New work has got this time already. Recorded work gets it only if the command has found no new work,
-    because a folder of mailed work may also hold the hand-ins of other days. It also does not get a time that was used
-    for it before. If all the work has a time already, `time` corrects the one that staff have named before,
-    unless the work is in repositories.
+    New work has got this time already. Recorded work gets it only if the command has found no new work, because a
+    folder of mailed work may also hold the hand-ins of other days. It also does not get a time that was used for it
+    before. If all the work has a time already, `time` corrects the one that staff have named before, unless the work
+    is in repositories.
     """
     after = plan.ledger
     works = [submission.work() for submission in received if not _was_refused(submission, before)]
@@ -240,22 +230,26 @@ def _file(work: Work) -> str:
     return Path(work.label).name
 
 
-def _compare_rosters(plan: Plan, received: list[Submission], dropped_before: set[str]) -> tuple[set[str], set[str]]:
-    """Return the students who have left the class, and the sources that the earlier roster named in its paths."""
-    if not (plan.journal.folder / kept_columns.ROSTER_FILE).is_file():
-        return set(), set()
-    earlier, known = kept_columns.read_copy(plan.journal.folder), plan.ledger.works
-    listed = {line: name for line, name in earlier.folder_ids(known).items() if name in known}
+def _compare_rosters(plan: Plan, received: list[Submission]) -> tuple[set[str], set[str]]:
+    """Note and return who has left the class. Also return the sources that the earlier roster named in its paths."""
+    dropped_before = {name for name, student in plan.ledger.students.items() if student.dropped}
+    if not plan.roster:
+        return dropped_before, set()
+    known, listed, with_path = plan.ledger.works, set(), set()
+    if (plan.journal.folder / kept_columns.ROSTER_FILE).is_file():
+        earlier = kept_columns.read_copy(plan.journal.folder)
+        lines = {name: line for line, name in earlier.folder_ids(known).items() if name in known}
+        listed = lines.keys() | dropped_before
+        with_path = {name for name, line in lines.items() if earlier.cell(earlier.rows_by_line[line], "path")}
     rows = {each.entry.id: each.entry.name for each in received if each.entry.has_row}
-    without_row = ({*listed.values()} | (dropped_before & known.keys())) - rows.keys()
     # If a new row has the name of a student without a row, only this student's id has changed.
     names_in_new_rows = {rows[name] for name in rows.keys() - known.keys()}
-    dropped = {name for name in without_row if known[name].name not in names_in_new_rows}
+    dropped = {name for name in listed - rows.keys() if known[name].name not in names_in_new_rows}
+    if dropped != dropped_before:
+        plan.journal.note(Dropped(sorted(dropped), now()))
     if newly_dropped := sorted(dropped - dropped_before):
         plan.lines.append(f"No longer in the roster, and so not exported: {', '.join(newly_dropped)}")
-    return dropped, {
-        known[name].source for line, name in listed.items() if earlier.cell(earlier.rows_by_line[line], "path")
-    }
+    return dropped, {known[name].source for name in with_path}
 
 
 def _set_aside(plan: Plan, objections: Iterator[tuple[Work, counted_hand_in.Objection]]) -> None:

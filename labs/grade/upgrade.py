@@ -19,26 +19,10 @@ from msgspec.structs import replace
 from labs.course import Course
 from labs.course.version_hash import test_versions
 from labs.grade.intake.points_column import is_blank
-from labs.grade.ledger import compute_grades, counted_hand_in, deadlines, finality, points_scale
+from labs.grade.ledger import compute_grades, counted_hand_in, deadlines, facts, finality, points_scale
 from labs.grade.ledger.compute_grades import Ledger, grade_so_far
 from labs.grade.ledger.export_history import CellHistory, ExportedGrade
-from labs.grade.ledger.facts import (
-    Accepted,
-    Adjustment,
-    Collected,
-    Corrected,
-    DeclaredFinal,
-    Fact,
-    HandedIn,
-    JournalHeader,
-    Regraded,
-    Selection,
-    SetAside,
-    TakenOver,
-    Tested,
-    Work,
-    WorkResults,
-)
+from labs.grade.ledger.facts import Adjustment, Fact, JournalHeader, Regraded, TakenOver, Tested, Work
 from labs.grade.ledger.grades import Grade, catalogue_points, is_hidden, rescale
 from labs.grade.ledger.grading_paths import MovedTests, hidden_folder, resume_course
 from labs.grade.ledger.journal import (
@@ -95,12 +79,12 @@ class _Rescaled(msgspec.Struct):
     grades: list[Grade]
 
 
-class _Collected(Collected, tag="collected"):
+class _Collected(facts.Collected, tag="collected"):
     is_whole_class: bool = False
     """Whether the command found the work of most students."""
 
 
-class _CorrectedWithoutTeams(Corrected, tag="corrected"):
+class _CorrectedWithoutTeams(facts.Corrected, tag="corrected"):
     """These corrections do not say for which team staff made them."""
 
 
@@ -218,7 +202,7 @@ def _update_ids(events: list[_Stored], moved: MovedTests) -> None:
             moved.update_results(tests)
 
 
-def _inferred_selection(header: JournalHeader) -> Selection:
+def _inferred_selection(header: JournalHeader) -> facts.Selection:
     """A suite that has the size of a released one was selected as a whole. Of any other suite, only its tests were."""
     tests = header.catalogue
     whole_suites = []
@@ -228,7 +212,7 @@ def _inferred_selection(header: JournalHeader) -> Selection:
             whole_suites.append(suite)
     only = (*whole_suites, *(points_scale.short_name(test) for test in tests if test.suite not in whole_suites))
     suites = tuple(dict.fromkeys(test.suite for test in tests))
-    return Selection(suites, hidden=hidden_folder(header) or None, only=only, is_inferred=True)
+    return facts.Selection(suites, hidden=hidden_folder(header) or None, only=only, is_inferred=True)
 
 
 def _first_format(course: Course, old: list[_Stored], moved: MovedTests, hidden: str, recorded: str) -> JournalFormat:
@@ -280,7 +264,7 @@ def _converted(old: list[_Stored]) -> Iterator[JournalEvent]:
         tested = results_in(event) if isinstance(event, Tested | TakenOver) else {}
         questions |= _about_lost_points(ledger.of(tested), "work without this lab")
         if questions:
-            yield SetAside([], 0.0, questions)
+            yield facts.SetAside([], 0.0, questions)
         affected = ledger.of(tested) if tested else ledger
         # The releases that did not mark the end of a command may have shown the grades after any fact.
         if not has_marks and any(each.work.awaits_time_hints for each in affected.students.values()):
@@ -289,7 +273,7 @@ def _converted(old: list[_Stored]) -> Iterator[JournalEvent]:
             yield GradesShown(exports(compute_grades.grades(affected).values()))
     untested = ledger.of(name for name, student in ledger.students.items() if not student.results)
     if questions := _about_lost_points(untested, "untested work"):
-        yield SetAside([], 0.0, questions)
+        yield facts.SetAside([], 0.0, questions)
 
 
 def _taken_over(ledger: Ledger, old: Grade) -> TakenOver:
@@ -305,7 +289,7 @@ def _taken_over(ledger: Ledger, old: Grade) -> TakenOver:
     unmatched = old.unmatched or "has no row for" in refused
     work = _work(copied | {"digest": digest, "refused": refused, "unmatched": unmatched})
     tests = rescale(old.tests, ledger.header.catalogue, ledger.header.settings.policy)
-    results = WorkResults(
+    results = facts.WorkResults(
         old.outcome, note, tests, old.seconds, old.began, old.slot, old.version, old.missing_layers, repeated=True
     )
     adjustments = [Adjustment(old.id, each.reason, each.points, ledger.maximum) for each in old.corrections]
@@ -323,7 +307,7 @@ def _with_team(ledger: Ledger, adjustment: Adjustment, adjustments: list[Adjustm
 def _about_going_back(ledger: Ledger, fact: Fact) -> Iterator[tuple[str, str]]:
     """Ask if old files that were found again in another folder or archive are about to replace later work."""
     works = [fact.work] if isinstance(fact, TakenOver) else []
-    if isinstance(fact, HandedIn) and not fact.is_chosen:
+    if isinstance(fact, facts.HandedIn) and not fact.is_chosen:
         works = fact.works
     for work in works:
         if work.unknown_origin and (number := ledger.number_of(work)):
@@ -349,11 +333,9 @@ def _about_lost_points(ledger: Ledger, what: str) -> dict[str, str]:
 
 def _what_was_exported(journal: Journal, old: list[_Stored]) -> list[JournalEvent]:
     """Return the events that keep the exported grades final. A question that staff had not answered is still asked."""
-    accepted, exported = Accepted(), DeclaredFinal({})
+    accepted, exported = facts.Accepted(), facts.DeclaredFinal({})
     without_zero = _without_exported_zero(journal, old)
-    ledger = journal.ledger.after()
-    for student in ledger.students.values():
-        student.dropped = False  # so that they get their questions, too
+    ledger = journal.ledger.after(facts.Dropped([], 0.0))  # those who have left get their questions, too
     for name, grade in finality.grades(ledger, 0.0).items():
         if _was_held_back(journal, grade) or name in without_zero:
             continue

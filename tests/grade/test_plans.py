@@ -7,6 +7,7 @@ import os
 import random
 import shutil
 import sys
+import tempfile
 from pathlib import Path
 from unittest.mock import Mock
 from xml.etree import ElementTree
@@ -27,7 +28,7 @@ from labs.support import jsonlines
 from labs.support.exit_status import BadUsage
 from tests.grade import laws
 from tests.grade.classes import journal
-from tests.grade.office import DUE, GOOD, OUT, WEAK, Code, column, hand_in, write
+from tests.grade.office import DUE, GOOD, OUT, WEAK, Code, column, hand_in, imported, write
 
 FIRST = f"grade class {OUT} --roster list.csv {DUE}"
 LATE = "grade late --out out --roster new.csv --handed-in '2026-03-03 10:00'"
@@ -49,8 +50,8 @@ def term(office):
         write(Path("class", name), WEAK)
     write(Path("late/bob"), GOOD)
     Path("list.csv").write_text("id,team\nann,red\nbob,red\ncem,\ndan,\neve,\n")
-    Path("new.csv").write_text("id,team\nann,red\nbob,red\ncem,red\neve,\n")
     office.run(FIRST)
+    Path("new.csv").write_text("id,team\nann,red\nbob,red\ncem,red\neve,\n")
     return office
 
 
@@ -63,7 +64,7 @@ def stop_at(office, line, step, is_disk_full):
     """Run a command in a child that is killed before this change of a file. Return whether there is such a step."""
     if pid := os.fork():
         return os.waitpid(pid, 0)[1] != 0
-    steps = itertools.count()
+    steps, tempfile.tempdir = itertools.count(), os.getcwd()
 
     def before_change(event, arguments):
         is_change = event in STEPS and (event != "open" or arguments[2] & (os.O_WRONLY | os.O_RDWR))
@@ -122,6 +123,15 @@ def test_half_a_line_has_none_of_the_facts_of_a_command(term, monkeypatch):
     term.run(LATE)
     os.truncate("out/journal.jsonl", os.path.getsize("out/journal.jsonl") - 10)
     assert open_journal(read_course(""), Path("out")).grades == before
+
+
+def test_a_command_that_stops_among_the_pages_has_not_used_up_its_roster(term, monkeypatch):
+    with monkeypatch.context() as full:
+        full.setattr(student_page, "page", Mock(side_effect=OSError(errno.ENOSPC, "")))
+        with pytest.raises(BadUsage, match="the disk is full"):
+            term.run(LATE)
+    term.run(LATE)
+    assert [row[-1] for row in imported()] == ["9", "9", "9", "6"]
 
 
 # --- refusals and dry runs -------------------------------------------------------------------------------------------
@@ -227,6 +237,15 @@ def test_a_damaged_cache_and_deleted_files_are_replaced(term, damage):
     shutil.rmtree("out/submissions/ann")
     term.run(FIRST)
     assert files("out/submissions") == before
+
+
+def test_work_is_examined_on_the_file_system_that_will_store_it(office, monkeypatch, tmp_path):
+    """Otherwise the copy could have another digest. A killed command may leave this scratch folder behind."""
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    Path("out/.lab-grade-killed").mkdir(parents=True)
+    unpacked = spy(monkeypatch, copy_submissions, "_unpack")
+    hand_in(office, "class/ann", GOOD)
+    assert unpacked.call_args_list[0].args[2].parents[2].stat().st_dev == Path("out").stat().st_dev
 
 
 def test_without_a_repository_no_code_is_parsed(office, monkeypatch):

@@ -1,8 +1,7 @@
 """The facts of an output folder, and the grades that follow from them.
 
-* `facts`: What was handed in, what the tests gave, and what staff decided. `journal` stores them, and
-  `journal_format` marks which release has written them.
-* `grading_paths`: Finds the course and the hidden tests of a folder that has moved.
+* `facts`: What was handed in, what the tests gave, and what staff decided. `journal` stores them.
+* `grading_paths`: Finds the course and the tests of a folder after they have moved.
 * `counted_hand_in`: Which hand-in counts. `arrival_times` says when it came, and `deadlines` how late that is.
   `late_marks` checks the times in a roster.
 * `compute_grades`: Computes the grades and the missing runs from the facts. `student` holds the facts about one
@@ -20,6 +19,5 @@
 * `export_history`: Tells the numbers that the folder has exported from those that staff have typed into the gradebook.
 * `sanity_checks`: Signs that staff have used the due date or the roster of another lab, or an outdated undo.
 * `grades`: The grades, as they are written to `results.json`.
-* `points_scale`: The tests and points that all grades of a folder use. `old_suites` lists the suites of earlier
-  releases.
+* `points_scale`: The tests and points that all grades of a folder use.
 """

@@ -96,7 +96,7 @@ class Ledger:
         self.published = Published(frozenset())
         self.computed: dict[str, tuple[object, Grade]] = {}
         """A cache that all copies share: each student's last grade, with all that it was computed from."""
-        self.scaled: dict[tuple[object, ...], tuple[object, WorkResults]] = {}
+        self.scaled: dict[object, tuple[object, WorkResults]] = {}
         """Likewise for `_scaled_results`."""
         self._members: dict[str, list[str]] | None = None
 
@@ -359,8 +359,7 @@ class Ledger:
 
     def _regrade(self, fact: Regraded) -> None:
         old_grades = grades(self)
-        if fact.header:
-            self.header, self.scaled = fact.header, {}
+        self.header = fact.header or self.header
         assert self.header, "only a folder with a scale can be graded again"
         catalogue, policy = self.header.catalogue, self.header.settings.policy
         for name, old_grade in old_grades.items():
@@ -560,19 +559,12 @@ def _scaled_results(ledger: Ledger, student: Student) -> WorkResults:
     """Return the `final_results` on the folder's scale. Students without results share them."""
     assert ledger.header, "a folder gets its scale before anything is graded"
     work = student.work
-    key = (
-        id(ledger.header),
-        id(student.results),
-        id(student.wanted),
-        bool(work.digest),
-        work.refused,
-        ledger.why_held(work),
-    )
-    if key not in ledger.scaled:
+    state = bool(work.digest), work.refused, ledger.why_held(work)
+    key, inputs = work.id if student.results else state, (ledger.header, student.results, student.wanted, state)
+    if key not in ledger.scaled or ledger.scaled[key][0] != inputs:
         results = final_results(ledger, student)
         tests = rescale(results.tests, ledger.header.catalogue, ledger.header.settings.policy)
-        alive = ledger.header, student.results, student.wanted  # so that no other object gets one of these ids
-        ledger.scaled[key] = alive, replace(results, tests=tests)
+        ledger.scaled[key] = inputs, replace(results, tests=tests)
     return ledger.scaled[key][1]
 
 

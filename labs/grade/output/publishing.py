@@ -97,18 +97,17 @@ def write_files(journal: Journal, commands: CommandBuilder, fresh: GivenRoster |
     published = Published(frozenset(name for name, grade in publication.grades.items() if grade.points is None))
     if published != journal.ledger.published:
         journal.note(published)
-    if export:
-        journal.note_cells(export.typed.histories)
-        if fresh and export.exported:
-            journal.note(roster_age.use(fresh))
     journal.save()
-    result_files.write_import(out, export)
     questions = shared_questions.share(ledger, {name: grade.questions for name, grade in publication.grades.items()})
     result_files.write_class(out, publication.result, class_page.page(publication.result, questions, commands))
     answer_tables.write(out, ledger, publication.grades)
     for grade in publication.result.submissions:
         result_files.write_student(out, grade, lab)
     feedback.write(out, publication.returned_pages, ledger, export, lab)
+    if export:  # last, so that a command that is killed before does not use up its roster
+        journal.note_cells(export.typed.histories)
+        journal.save(*([roster_age.use(fresh)] if fresh and export.exported else []))
+    result_files.write_import(out, export)
     return publication
 
 

@@ -86,7 +86,7 @@ class Submission(Findings):
 
 def examine_all(course: Course, entries: Sequence[StudentEntry], known: KnownHandIns) -> list[Submission]:
     """Return a submission for each entry. Only a few are unpacked at a time, and nothing stays on the disk."""
-    with TemporaryDirectory(prefix="lab-grade-") as scratch:
+    with submission_store.scratch(known.out) as scratch:
         return _in_parallel("Reading submissions", partial(_examine, course, known, scratch), entries)
 
 

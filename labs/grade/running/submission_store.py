@@ -9,14 +9,18 @@ written and deleted among the `drafts`, so neither place ever has half a hand-in
 
 import os
 import shutil
+import tempfile
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
+from typing import Final
 
 from labs.archives import unpacking
 from labs.grade.ledger.facts import Work
 from labs.grade.output import result_files
 from labs.support.files import remove_if_empty
+
+SCRATCH_PREFIX: Final = ".lab-grade-"
 
 
 def active_folder(work: Work, out: Path) -> Path:
@@ -27,6 +31,16 @@ def active_folder(work: Work, out: Path) -> Path:
 def inactive_folder(work: Work, out: Path) -> Path:
     """Return the folder in which a hand-in lies while it does not count."""
     return out.absolute() / result_files.HAND_INS_FOLDER / work.folder / work.digest[:32]
+
+
+def scratch(out: Path) -> tempfile.TemporaryDirectory[str]:
+    """Return a temporary folder on the file system of `out`, which need not exist.
+
+    A digest depends on the file system, because some make every file executable or ignore the case of names.
+    """
+    nearest = next(folder for folder in (out.absolute(), *out.absolute().parents) if folder.is_dir())
+    is_elsewhere = nearest.stat().st_dev != os.stat(tempfile.gettempdir()).st_dev and os.access(nearest, os.W_OK)
+    return tempfile.TemporaryDirectory(prefix=SCRATCH_PREFIX, dir=nearest if is_elsewhere else None)
 
 
 @contextmanager
