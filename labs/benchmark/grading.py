@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from labs.benchmark.command_cost import CommandCost, time_command
 from labs.benchmark.metrics import BenchmarkOptions, Metric, command
-from labs.course import inherited_course
+from labs.course import read_course
 from labs.grade import folder_access, grade_command, plan
 from labs.grade.ledger.compute_grades import GradingStage, pending_runs
 from labs.grade.ledger.facts import Tested, WorkResults
@@ -68,7 +68,7 @@ def _make_graded_class(folder: Path, size: int) -> None:
     _make_class(folder, size)
     sources, rosters = (folder / "download.zip",), (folder / "class.csv",)
     request = grade_command.GradeOptions(
-        inherited_course(), sources, folder / "out", GradingResources(), rosters, ("lab1",)
+        read_course(""), sources, folder / "out", GradingResources(), rosters, ("lab1",)
     )
     with redirect_stdout(io.StringIO()):
         first = grade_command.make_plan(request)

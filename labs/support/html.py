@@ -50,7 +50,7 @@ def _environment() -> Environment:
         undefined=jinja2.StrictUndefined,
         trim_blocks=True,
         lstrip_blocks=True,
-        bytecode_cache=OptionalCache(os.path.dirname(cache_from_source(__file__)), f"template-{version}-%s.cache"),
+        bytecode_cache=OptionalCache(os.path.dirname(cache_from_source(__file__)), f"template-{version}-%s.pyc"),
     )
     environment.filters["sha256"] = _sha256
     return environment

@@ -13,7 +13,7 @@ NOT_GENERAL = (
     "dev_commands/selection.py",
     "mistakes/demo.py",
     "support/moved_names.py",
-    "grade/ledger/old_suites.py",
+    "grade/upgrade.py",
 )
 NAMES = {name for lab in built_in_labs() for name in (lab.name, lab.package, *(suite.name for suite in lab.suites))}
 ORDINARY_WORDS = {"counter", "durability", "transactions"}
