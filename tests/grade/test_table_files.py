@@ -10,7 +10,6 @@ import pytest
 
 from labs.grade.intake import gradebook_export, roster, spreadsheet
 from labs.grade.ledger.grades import FORMAT_VERSION, ClassResult, Grade
-from labs.support.exit_status import BadUsage
 
 WESTERN = ["é", "Muñoz", "Zoë O\u2019Neil", "ÅÄÖ", "§§ ±½ ¤¤¤ ÿÿÿ", "x=[(~^|)];#$%&*", "charset=windows-1252 é"]
 OTHERS = ["李", "Иван", "محمد", "Nguyễn", "Łódź", "\x1b[31m✗✗ ░▒▓ é\x07", "→→→ é ©®"]
@@ -41,10 +40,10 @@ def test_big_endian_utf_16_is_read():
     assert (sheet.rows, sheet.encoding) == ([(1, ["id"]), (2, ["李"])], "utf-16")
 
 
-def test_a_table_in_another_encoding_is_refused_with_advice(tmp_path):
+def test_a_table_in_another_encoding_keeps_its_ids(tmp_path):
+    """A grading folder may have such a roster. Windows-1252 lacks the byte of this è."""
     (tmp_path / "class.csv").write_text("id,name\n1,Hélène\n", encoding="mac_roman")
-    with pytest.raises(BadUsage, match=r'class\.csv.*Save it as "CSV UTF-8"'):
-        roster.read(tmp_path / "class.csv")
+    assert [row.cells[0] for row in roster.read(tmp_path / "class.csv").rows] == ["1"]
 
 
 @pytest.fixture

@@ -21,6 +21,8 @@ lazy from labs.grade.intake import workbook  # it needs openpyxl, which students
 _XLSX_MAGIC: Final = b"PK\x03\x04"
 _XLS_MAGIC: Final = b"\xd0\xcf\x11\xe0"
 """The first bytes of an .xlsx file, which is a zip archive, and of an .xls file."""
+_ENCODINGS: Final = ["ascii", "utf_8", "utf_16", "cp1252", "latin_1"]
+"""Latin-1 fits any bytes. So a grading folder opens whatever its roster is in, even if some names look wrong."""
 _MAX_COLUMNS: Final = 16_384
 _SEPARATORS: Final = str.maketrans(";\t\r\n", ",   ")
 
@@ -82,10 +84,8 @@ def _decoded(raw: bytes) -> tuple[str, str]:
     # An empty sample turns off the guessing from letters, which misjudges short lists of names and students' texts.
     # The first encoding that can decode the whole file is then taken. UTF-16 needs its byte order mark.
     match = charset_normalizer.from_bytes(
-        raw, cp_isolation=["ascii", "utf_8", "utf_16", "cp1252"], steps=1, chunk_size=0, preemptive_behaviour=False
-    ).best()
-    if match is None:
-        raise ValueError('it is not text in UTF-8, UTF-16 or Windows-1252. Save it as "CSV UTF-8"')
+        raw, cp_isolation=_ENCODINGS, steps=1, chunk_size=0, preemptive_behaviour=False
+    )[0]
     return str(match), "utf-16" if match.encoding == "utf_16" else "utf-8-sig"
 
 
