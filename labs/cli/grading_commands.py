@@ -198,8 +198,8 @@ def regrade(**options: Any) -> int:
     Let Alice's first attempt count:
       lab regrade grades --student alice --choose 1
     """
-    resources = grader.GradingResources.taken_from(options)
-    course, out, dry_run, tests = map(options.pop, ("course", "out", "dry_run", "tests"))
+    course, out, dry_run, tests, sandbox = map(options.pop, ("course", "out", "dry_run", "tests", "sandbox"))
+    resources = grader.GradingResources.taken_from(options | {"sandbox": sandbox})
     task = regrade_tasks.parse(options)
     return regrade_command.regrade(
         regrade_command.RegradeOptions(course, out, resources, task, dry_run, tests, _names_course())

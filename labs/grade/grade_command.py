@@ -166,9 +166,9 @@ def _find(plan: Plan, request: GradeOptions) -> tuple[list[StudentEntry], bool]:
         plan.roster = _new_roster(journal, joined)
         table = kept_columns.read(joined, plan.roster.earlier, sources)
         if table.kept_headings:
-            headings = ", ".join(map(repr, table.kept_headings))
-            plan.lines.append(
-                f"Kept from the earlier roster, because {joined.file.name} has no such column: {headings}"
+            kept = ", ".join(map(repr, table.kept_headings))
+            print(
+                printable_line(f"Kept from the earlier roster, because {joined.file.name} has no such column: {kept}")
             )
         return _matched(plan, request, table, lab), True
     problem = ""
@@ -179,7 +179,7 @@ def _find(plan: Plan, request: GradeOptions) -> tuple[list[StudentEntry], bool]:
                 return _matched(plan, request, kept_columns.read_copy(out, sources), lab), True
         except BadUsage as error:
             problem = str(error)
-        plan.lines.append(f"The folder's copy of the roster is not used: {problem}")
+        print(printable_line(f"The folder's copy of the roster is not used: {problem}"))
     return find_submissions.find(journal.course, sources, None, request.is_autograder), not problem
 
 

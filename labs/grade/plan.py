@@ -25,13 +25,13 @@ from labs.grade.ledger.journal import Journal, now
 from labs.grade.ledger.suggested_commands import CommandBuilder
 from labs.grade.output import provenance, result_files, summary
 from labs.grade.output.publishing import prepare, publish, write_files
-from labs.grade.running import copy_submissions, submission_store
-from labs.grade.running.copy_submissions import Submission
+from labs.grade.running import submission_store
 from labs.grade.running.grader import Grader, GradingResources, make_console
 from labs.grade.running.known_hand_ins import KnownHandIns
 from labs.scoring.results import Attempt
 from labs.support.exit_status import EXIT_INCONCLUSIVE, EXIT_INTERRUPTED, EXIT_PASSED, BadUsage, interruptible
 from labs.support.text import printable_line
+lazy from labs.grade.running import copy_submissions
 
 REPORT_INTERVAL: Final = 10.0
 """During grading, wait at least this many seconds before writing the files about the whole class again."""
@@ -59,8 +59,8 @@ class Plan:
     """They are printed after the grades and the questions."""
     has_doubts: bool = False
     """Whether any of its lines needs attention."""
-    files: tuple[Sequence[Submission], KnownHandIns] | None = None
-    """The submissions whose files the folder gets, unless it has them."""
+    files: tuple[Sequence[copy_submissions.Submission], KnownHandIns] | None = None
+    """Each student's own upload, whether it counts or not. The folder gets the files that it lacks."""
     roster: NewRoster | None = None
     runs_tests: bool = False
     """Whether the tests whose results are missing run afterwards."""

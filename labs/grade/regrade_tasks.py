@@ -131,6 +131,9 @@ _TASKS: Final[dict[str, type[Task]]] = {
     **dict.fromkeys(("due", "late_penalty", "late_days", "extension", "handed_in", "extensions"), ChangeTimes),
 }
 """The first of these options that is given chooses the task. Without any, tests run again."""
+_MAY_RUN_TESTS: Final = (RunAgain, Choose, Accept, AddReference)
+_RESOURCES: Final = ("at_once", "workers", "seconds", "limits", "cluster")
+"""These options apply to the tasks that may run tests, but are not among their fields."""
 
 
 def parse(options: Mapping[str, Any]) -> Task:
@@ -138,13 +141,14 @@ def parse(options: Mapping[str, Any]) -> Task:
     given = {name: value for name, value in options.items() if value not in (None, False, ())}
     chooser = next((name for name in _TASKS if name in given), "")
     task = _TASKS.get(chooser, RunAgain)
-    own = {field.name for field in fields(task)}
+    own = {field.name for field in fields(task)} | set(_RESOURCES if task in _MAY_RUN_TESTS else ())
     if others := [_flag(name) for name in given if name not in own]:
         raise BadUsage(
             f"{_flag(chooser)} does not go with {' and '.join(others)}. Use a lab regrade of its own for each task"
         )
-    return task(**given)
+    return task(**{name: value for name, value in given.items() if name not in _RESOURCES})
 
 
 def _flag(name: str) -> str:
-    return {"students": "--student", "teams": "--team", "keyword": "-k"}.get(name, f"--{name.replace('_', '-')}")
+    irregular = {"students": "--student", "teams": "--team", "keyword": "-k", "at_once": "-n"}
+    return irregular.get(name, f"--{name.replace('_', '-')}")

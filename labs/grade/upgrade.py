@@ -1,4 +1,4 @@
-"""Read a journal of any format as today's events. No other module knows that there were earlier releases.
+"""Read a journal of any format as today's events. Named fields tell other modules what was never recorded.
 
 * Format 1, up to 0.9.0, has no line with its number. The older a release, the less it recorded, and the first
   ones stored whole grades. What they have exported stays final.

@@ -357,3 +357,27 @@ def test_work_that_the_list_calls_a_skeleton_gets_its_points(office):
     office.lab(GRADE, 3)
     office.lab("regrade out --student ann --accept zero")
     assert column() == ["10"]
+
+
+def test_partners_with_different_work_still_differ_after_both_have_moved_on(office):
+    for top in (ANN, Path("class/bo")):
+        solve(top)
+    Path("list.csv").write_text("id,team\nann,red\nbo,red\n")
+    office.lab(f"{GRADE} --roster list.csv", 3)
+    for top in (ANN, Path("class/bo")):
+        move_on(top)
+    assert "have handed in different work" in office.lab(GRADE, 3)
+    assert column() == ["", ""]
+
+
+def test_new_partners_with_the_same_sources_get_one_grade_whatever_was_found_before(office):
+    solve(Path("class/bo"))
+    shutil.copytree("class/bo", "mail/ann")
+    Path("mail/ann/mine/lab1_pbservice/README.md").write_text("Ann's notes")
+    office.run(GRADE)
+    office.run("grade mail --out out --handed-in 2026-03-01")
+    move_on(Path("class/bo"))
+    office.run(GRADE)
+    Path("list.csv").write_text("id,team\nann,red\nbo,red\n")
+    office.run(f"{GRADE} --roster list.csv")
+    assert column() == ["10", "10"]

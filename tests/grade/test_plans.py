@@ -171,9 +171,13 @@ def test_a_plan_is_not_committed_after_another_command(term, monkeypatch):
 
 
 def test_work_that_changes_after_it_was_examined_is_not_graded(term, monkeypatch):
+    """Each item is done twice, as after a batch has failed."""
+    monkeypatch.setattr(copy_submissions, "map_with_limits", lambda work, items: [*map(work, items * 2)][len(items) :])
+    write(Path("late/cem"), GOOD)
+    Path("new.csv").write_text("id,team\nann,red\nbob,red\ncem,\n")
     before = files()
-    while_planning(monkeypatch, lambda: write(Path("late/bob"), Code([1], 4, False)))
-    with pytest.raises(BadUsage, match="has changed while it was read"):
+    while_planning(monkeypatch, lambda: write(Path("late/cem"), Code([1], 4, False)))
+    with pytest.raises(BadUsage, match="the work of cem has changed while it was read"):
         term.run(LATE)
     assert files() == before
 
@@ -185,6 +189,7 @@ def test_work_that_changes_after_it_was_examined_is_not_graded(term, monkeypatch
         ("--student ann --extension 1 --best", "--extension does not go with --best"),
         ("--points --team red -k x", "--points does not go with --team and -k"),
         ("--corrections list.csv --student ann", "--corrections does not go with --student"),
+        ("--due none -n 3 --cluster x", "--due does not go with -n and --cluster"),
         ("--hand-ins --due none", "--hand-ins does not go with --due"),
         ("--student ann --add 1 --reason x --tests class", "hidden tests are added for the whole class"),
     ],

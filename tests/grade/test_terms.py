@@ -214,7 +214,8 @@ class Term(Office, RuleBasedStateMachine):
         self.command(f"grade '{source}' --out out -n 1 --workers 1 {option} {options}", interrupt)
 
     def regrade(self, options="", interrupt=None):
-        self.command(f"regrade out -n 1 {options}", interrupt)
+        runs_tests = not re.search("--(add|corrections|points|late-penalty)", options)
+        self.command(f"regrade out {'-n 1' if runs_tests else ''} {options}", interrupt)
 
     def slip(self, line):
         """Type a wrong command. If it is not refused, take it back."""

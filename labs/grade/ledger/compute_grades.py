@@ -1,7 +1,7 @@
 """Grades are computed from facts. This module has no clock and no IO.
 
-    to_run(ledger, stage)   the runs whose results are missing
-    grades(ledger)          the grade of each student whose results are complete
+    pending_runs(ledger, stage)   the runs whose results are missing
+    grades(ledger)                the grade of each student whose results are complete
 
 These grades have a `total`, but no `points`. Only `finality` gives them points, if they are final.
 

@@ -199,7 +199,7 @@ class Journal:
 
     @property
     def grades(self) -> dict[str, Grade]:
-        """The grades of `compute_grades`, which have no points. They are computed anew on each access."""
+        """The grades of `compute_grades`, which have no points."""
         return compute_grades.grades(self.ledger)
 
     @property

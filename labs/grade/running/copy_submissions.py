@@ -1,7 +1,6 @@
 """Examine submissions in a temporary folder, and later copy the new ones into an output folder."""
 
 import dataclasses
-import shutil
 import sys
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -44,7 +43,7 @@ class Submission(Findings):
     stored_in: Path | None = None
     """The folder of a known hand-in that has the same `digest`, if we have found one."""
     key: str = ""
-    """A checksum of all that its `findings` depend on, or "" if they must not be used again."""
+    """The key under which the cache gets its `findings`, or ""."""
 
     @property
     def findings(self) -> Findings:
@@ -121,10 +120,12 @@ def _examine_attempt(
     key = ""
     with suppress(SubmissionRefused):
         key = run_with_limits(known_hand_ins.key_of, entry)
-    if findings := known.findings.get(key):
+    # Which hand-in a submission has moved on from also depends on the others that its team has.
+    team_key = " ".join([key, *dict.fromkeys(each.work.digest for each in stored)]) if key else ""
+    if findings := known.findings.get(key) or known.findings.get(team_key):
         for each in stored:
             if each.work.digest == findings.digest and each.folder.is_dir():
-                return Submission(entry, stored_in=each.folder, key=key, **msgspec.structs.asdict(findings))
+                return Submission(entry, stored_in=each.folder, **msgspec.structs.asdict(findings))
     submission = _unpack(course, entry, folder, known.graded)
     if submission.digest:
         submission.lacks = missing_labs.of_submission(course, submission.packages, folder)
@@ -132,7 +133,8 @@ def _examine_attempt(
         # Work stays the student's own, even if a later release hands out the same files.
         own = {lab for each in stored if each.work.digest == submission.digest for lab in each.work.labs or ()}
         submission.begun = tuple(lab for lab in submission.packages if lab in (*submission.begun, *own))
-        submission.key = "" if submission.commit_error else key  # the error may be that of this machine
+        if not submission.commit_error:  # the error may be that of this machine
+            submission.key = team_key if submission.has_moved_on else key
     return submission
 
 
@@ -146,7 +148,7 @@ def _recognise(
         if same := run_with_limits(known_hand_ins.with_same_sources, course, folder, graded, stored):
             submission.digest, submission.has_moved_on, submission.stored_in = same.work.digest, True, same.folder
             if submission.is_repository:  # an archive keeps the fingerprint that `lab pack` printed
-                submission.fingerprint = same.work.fingerprint
+                submission.fingerprint = same.work.fingerprint or same.work.digest[:12]
             unpacking.discard(folder)
         elif submission.is_repository:
             submission.changed = run_with_limits(known_hand_ins.changed_sources, course, folder, graded, stored[0])
@@ -244,8 +246,10 @@ def copy_all(course: Course, submissions: Sequence[Submission], known: KnownHand
 def _copy(course: Course, graded: Collection[str], copy: tuple[Path, Submission]) -> None:
     target, submission = copy
     entry = submission.entry
+    unpacking.discard(target.parent)  # `map_with_limits` may have begun this before
+    target.parent.mkdir(parents=True)
     if submission.has_moved_on and submission.stored_in:
-        shutil.copytree(submission.stored_in, target, symlinks=True)
+        submission.stored_in.copy(target, follow_symlinks=False, preserve_metadata=True)
         return
     with suppress(SubmissionRefused):
         run_with_limits(unpacking.unpack, course, entry.source, target, entry.only, entry.trusted, graded)

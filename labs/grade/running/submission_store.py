@@ -8,7 +8,6 @@ written and deleted among the `drafts`, so neither place ever has half a hand-in
 """
 
 import os
-import shutil
 import tempfile
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -93,7 +92,8 @@ def _restore(work: Work, partner: Work | None, out: Path) -> None:
     """Bring the files of a hand-in into place. A new member of a team gets a copy of a partner's files."""
     if partner:
         with drafts(out) as draft:
-            move(shutil.copytree(active_folder(partner, out), draft / "copy"), active_folder(work, out))
+            draft.mkdir()
+            move(active_folder(partner, out).copy(draft / "copy", preserve_metadata=True), active_folder(work, out))
     elif inactive_folder(work, out).is_dir():
         move(inactive_folder(work, out), active_folder(work, out))
 
