@@ -44,6 +44,7 @@ from labs.grade.ledger.result_questions import without_verdict
 from labs.grade.output.publishing import prepare
 from labs.grade.output.result_files import ROSTER_FILE
 from labs.support.exit_status import BadUsage
+from labs.support.gc_tuning import gc_disabled
 
 _RELEASED_SIZES: Final = {
     "viewservice": {21: 30, 24: 30},
@@ -92,6 +93,7 @@ _Stored = JournalEvent | _Graded
 _LINE: Final = msgspec.json.Decoder(JournalEvent | Batch)
 
 
+@gc_disabled()  # a large class has millions of objects, and none of them is garbage
 def open_journal(course: Course, out: Path, hidden: Path | None = None, resumes_course: bool = False) -> Journal:
     """Read the journal of a folder, if it has one, and write nothing. Raises `BadUsage`.
 

@@ -172,7 +172,9 @@ def test_a_plan_is_not_committed_after_another_command(term, monkeypatch):
 
 def test_work_that_changes_after_it_was_examined_is_not_graded(term, monkeypatch):
     """Each item is done twice, as after a batch has failed."""
-    monkeypatch.setattr(copy_submissions, "map_with_limits", lambda work, items: [*map(work, items * 2)][len(items) :])
+    monkeypatch.setattr(
+        copy_submissions, "map_with_limits", lambda work, items: [(work(each), work(each))[1] for each in items]
+    )
     write(Path("late/cem"), GOOD)
     Path("new.csv").write_text("id,team\nann,red\nbob,red\ncem,\n")
     before = files()

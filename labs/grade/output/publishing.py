@@ -20,11 +20,12 @@ from labs.grade.ledger.facts import GradebookCompared, Published
 from labs.grade.ledger.grades import FORMAT_VERSION, ClassResult, Grade, points_text
 from labs.grade.ledger.journal import Journal, now
 from labs.grade.ledger.suggested_commands import CommandBuilder
-from labs.grade.output import answer_tables, class_page, feedback, provenance, result_files, summary
+from labs.grade.output import answer_tables, feedback, provenance, result_files, summary
 from labs.grade.output.already_shown import AlreadyShown
 from labs.support.exit_status import EXIT_INCONCLUSIVE, EXIT_PASSED
 from labs.support.paths import display_path
 from labs.support.text import printable_line
+lazy from labs.grade.output import class_page
 
 
 @dataclass

@@ -2,7 +2,6 @@
 
 import csv
 import filecmp
-import html
 import io
 import os
 import re
@@ -44,7 +43,8 @@ SUBMISSIONS_FOLDER: Final = "submissions"
 HAND_INS_FOLDER: Final = "hand-ins"
 
 _NOT_IN_XML: Final = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
-_IN_ATTRIBUTES: Final = str.maketrans({'"': "&quot;", "\t": "&#09;", "\n": "&#10;", "\r": "&#13;"})
+_IN_TEXT: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
+_IN_ATTRIBUTES: Final = _IN_TEXT | str.maketrans({'"': "&quot;", "\t": "&#09;", "\n": "&#10;", "\r": "&#13;"})
 
 
 def write_roster(out: Path, content: bytes, earlier: kept_columns.Memory) -> None:
@@ -238,7 +238,7 @@ def _case(test: TestGrade) -> str:
     if test.status == "passed":
         return f"{case} />\n"
     kind = {"failed": "failure", "skipped": "skipped"}.get(test.status, "error")
-    text = html.escape(_NOT_IN_XML.sub("?", "\n".join(filter(None, (test.message, test.where)))), quote=False)
+    text = _NOT_IN_XML.sub("?", "\n".join(filter(None, (test.message, test.where)))).translate(_IN_TEXT)
     end = f">{text}</{kind}>" if text else " />"
     return f'{case}>\n      <{kind} message="{test.status}: {_attribute(test.title)}"{end}\n    </testcase>\n'
 
@@ -249,4 +249,4 @@ def _case_name(suite: str, test: str) -> str:
 
 
 def _attribute(text: str) -> str:
-    return html.escape(_NOT_IN_XML.sub("?", text), quote=False).translate(_IN_ATTRIBUTES)
+    return _NOT_IN_XML.sub("?", text).translate(_IN_ATTRIBUTES)
