@@ -61,7 +61,7 @@ def resume_course(folder: Path, file: str) -> Course | None:
 
 
 class MovedTests:
-    """Gives today's ids to the tests in a journal, in the order of its lines. Hidden ones are in `hidden` today."""
+    """Updates the ids of a journal's tests, in the order of its lines. Hidden ones are in `hidden` today."""
 
     def __init__(self, course: Course, hidden: str) -> None:
         self._course = course
