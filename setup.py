@@ -6,13 +6,11 @@ from tempfile import TemporaryDirectory
 from setuptools import setup
 from setuptools.command.build_py import build_py
 
-FOR_HANDOUTS = "lab requirements.txt setup.cfg setup.py LICENSE .gitignore docs/README.md docs/*/*.md docs/pictures/*"
+FOR_HANDOUTS = "lab requirements.txt setup.cfg LICENSE .gitignore docs/README.md docs/*/*.md docs/pictures/*"
 
 
 def outside_files() -> dict[Path, Path]:
     """Return the files outside of all packages that an installed harness needs, and where it looks for them."""
-    if not Path("labs/handout").is_dir():  # this is a handout
-        return {file: "labs" / file for file in Path().glob("course.toml")}
     return {file: "labs/handout/project" / file for each in FOR_HANDOUTS.split() for file in Path().glob(each)}
 
 

@@ -1,4 +1,4 @@
-"""Create a checkout's .venv. ./lab runs this with any Python that it finds, so only the standard library is used here.
+"""Create the .venv of a checkout or a handout. ./lab runs this with any Python, so it needs only the standard library.
 
 ./lab passes a *stamp*: the path of the checkout, followed by a checksum of the files that list its requirements. The
 stamp is saved in .venv/stamp at the very end. Without that file, .venv is created again from the beginning.
@@ -12,7 +12,6 @@ A lock makes sure that two commands that start together do not install everythin
 
 import errno
 import fcntl
-import hashlib
 import os
 import re
 import secrets
@@ -27,13 +26,12 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final, TextIO
 
-if __name__ == "__main__":  # the checkout is not installed yet
-    sys.path.insert(0, str(Path(__file__).parents[1]))
-
-from labs.support import disk_space, shell_words
+from labs.support import disk_space, shell_words, wheels
 from labs.support.file_locks import NO_LOCKS_ERRNOS
 from labs.support.installer import Installer, InstallFailed, say, site_packages
-from labs.support.paths import HANDOUT_CHECKSUMS
+from labs.support.paths import HANDOUT_CHECKSUMS, HANDOUT_SETTING, HANDOUT_WHEEL
+lazy from labs.update.install import tidy
+lazy from labs.update.release import Release, content_of
 
 NEEDED_MB: Final = 150
 """Enough free space for .venv, and also for the temporary files of its installation."""
@@ -42,8 +40,6 @@ MAX_COMPILERS: Final = 4
 NOT_COMPILED: Final = ("pip", "setuptools")
 """Large packages that `lab` never imports."""
 STAGING_PREFIX: Final = ".staging-"
-BUILD_FILES: Final = ("requirements.txt", "setup.cfg", "setup.py", "pyproject.toml")
-"""The files of a handout that the installation reads."""
 
 
 def main(root: Path, stamp: str) -> int:
@@ -62,13 +58,15 @@ def main(root: Path, stamp: str) -> int:
                 _finish(staging)
             if not _is_current(root, stamp):
                 _make(root, stamp)
+                if (root / HANDOUT_CHECKSUMS).is_file():
+                    tidy(root)
     except OSError as error:
         return _fail(_explain(error, root))
     except InstallFailed as error:
         status = _fail(f"setting up {folder} failed: {error}")
-        if changed := _changed_build_files(root):
+        if _has_changed_requirements(root):
             script = shell_words.quote(os.path.join(os.path.relpath(root), "lab"))
-            say(f"your copy of {', '.join(changed)} differs from the course's. To restore it, run: {script} update")
+            say(f"your copy of requirements.txt differs from the course's. To restore it, run: {script} update")
         return status
     except ValueError as error:  # invalid settings, or a path that `venv` refuses
         return _fail(str(error))
@@ -77,14 +75,11 @@ def main(root: Path, stamp: str) -> int:
     return 0
 
 
-def _changed_build_files(root: Path) -> list[str]:
-    """Return those of `BUILD_FILES` that differ from their release. Outside of a handout, there are none."""
-    digests = {name: digest for digest, name in re.findall(r"(\w+)  (.+)\b", _read(root / HANDOUT_CHECKSUMS))}
-    return [name for name in BUILD_FILES if name in digests and digests[name] != _digest(root / name)]
-
-
-def _digest(file: Path) -> str:
-    return hashlib.sha256(file.read_bytes().replace(b"\r\n", b"\n")).hexdigest() if file.is_file() else ""
+def _has_changed_requirements(root: Path) -> bool:
+    """Whether this is a handout whose `requirements.txt` differs from its release."""
+    if not (root / HANDOUT_CHECKSUMS).is_file():
+        return False
+    return not Release.read(root).lists("requirements.txt", content_of(root / "requirements.txt"))
 
 
 def _explain(error: OSError, root: Path) -> str:
@@ -127,8 +122,8 @@ def _stamped_root(stamp_file: Path, root: Path) -> Path | None:
 
 
 def _split(stamp: str) -> tuple[str, str]:
-    """Return the path and the checksum of a stamp. The checksum is the output of `cksum`, which has two numbers."""
-    parts = re.fullmatch(r"(.*?)((?: \d+){0,2})", stamp, re.DOTALL)
+    """Return the path and the checksum of a stamp. `cksum` prints two numbers, and a handout adds a word."""
+    parts = re.fullmatch(r"(.*?)((?: \d+){0,2}(?: wheel)?)", stamp, re.DOTALL)
     assert parts
     return parts[1], parts[2].strip()
 
@@ -172,9 +167,9 @@ def _make(root: Path, stamp: str) -> None:
     new = staging / "new"
     try:
         if old_root:
-            # Often only the project's version number has changed, for example after `lab update`.
+            # Often only the harness has changed, for example after `lab update`.
             say("this repository has changed; updating .venv")
-            _copy(folder, new, skipped=("lock", "stamp"))
+            _copy(folder, new, skipped=("lock", "stamp", HANDOUT_SETTING))
         else:
             say(f"creating .venv with Python {sys.version.split()[0]} (only once)")
             _create(new, settings=folder / "pip.conf")
@@ -243,13 +238,28 @@ def _install(root: Path, folder: Path) -> None:
     old_modules = _modules(folder)
     say(f"installing the packages in requirements.txt with {installer.tool}")
     installer.install_requirements(root / "requirements.txt")
+    if is_handout := (root / HANDOUT_WHEEL).is_file():
+        _install_harness(root, folder, installer)
     with _compiling(folder, sorted(file for file, _ in _modules(folder) - old_modules)):
         # The packages for staff are large, and most of their modules are never imported. So they are not compiled.
         if (root / "requirements-staff.txt").exists():
             say("installing the packages in requirements-staff.txt")
             installer.install_requirements(root / "requirements-staff.txt")
-        say("installing this checkout")
-        installer.install_checkout()
+        if not is_handout:
+            say("installing this checkout")
+            installer.install_checkout()
+
+
+def _install_harness(root: Path, folder: Path, installer: Installer) -> None:
+    """Install a handout's wheel, and pass the handout's folder to it."""
+    say("installing the harness")
+    version, _, _ = wheels.read(root / HANDOUT_WHEEL)
+    installer.install_wheel((root / HANDOUT_WHEEL).copy(folder.parent / wheels.file_name(version)))
+    (folder / HANDOUT_SETTING).write_bytes(bytes(root))
+    # With the whole handout in `sys.path`, imports such as `mine.lab1_pbservice` would work here, but not in grading.
+    common = site_packages(folder) / "common"
+    common.unlink(missing_ok=True)
+    common.symlink_to(root / "common")
 
 
 def _modules(folder: Path) -> set[tuple[Path, int]]:

@@ -1,21 +1,30 @@
-"""Sphinx's settings for `./lab manual`. The pages are the project's Markdown files, unchanged.
+"""Sphinx's settings for `./lab manual`. A course can publish the site, so it has no solution and no answer.
 
-The project's README is the first page. The navigation comes from the headings and lists of `docs/README.md`.
+The project's README is the first page. The other pages and the navigation come from the lists of `docs/README.md`,
+without its section `PRIVATE_SECTION`. A link to any other file becomes plain text, or Sphinx would copy that file.
 """
 
 import posixpath
 import re
 import shutil
 from pathlib import Path
+from typing import Final
 
 from sphinx.application import Sphinx
+from sphinx.config import Config
+
+from labs.course import inherited_course
+from labs.course.assignment_hints import without_hints
+
+INDEX: Final = "docs/README"
+PRIVATE_SECTION: Final = re.compile(r"^## Answers and solutions\n.*?(?=^## |\Z)", re.MULTILINE | re.DOTALL)
+ENTRY: Final = re.compile(r"^- \[(.+?)\]\((.+?)\.md\)", re.MULTILINE)
+LINK: Final = re.compile(r"(?<!!)\[([^][]+)\]\(([^)#\s]+)(?:#[^)]*)?\)")
 
 project = html_title = "Distributed-systems labs"
 extensions = ["myst_parser"]
 source_suffix = {".md": "markdown"}
 root_doc = "README"
-include_patterns = ["*.md", "docs/**", "examples/**", "lab?_*", "lab?_*/*.md"]
-exclude_patterns = ["**/__pycache__"]
 myst_heading_anchors = 4
 highlight_language = "text"
 suppress_warnings = ["misc.highlighting_failure"]  # tests read blocks in languages of their own, such as `frames`
@@ -35,17 +44,41 @@ def navigation(contents: str) -> str:
     for section in contents.split("\n## ")[1:]:
         heading, _, body = section.partition("\n")
         lines += ["", "```{toctree}", ":hidden:", f":caption: {heading}", ""]
-        for title, page in re.findall(r"(?m)^- \[(.+?)\]\((.+?)\.md\)", body):
+        for title, page in ENTRY.findall(body):
             lines.append(f"{title} <{posixpath.normpath(f'docs/{page}')}>")
         lines += ["```", ""]
     return "\n".join(lines)
 
 
-def add_navigation(app: Sphinx, page: str, source: list[str]) -> None:
-    """Add the navigation to the first page. Sphinx warns of each page that it does not list."""
+def public_index(app: Sphinx) -> str:
+    """Return the text of `docs/README.md` without the private pages."""
+    return PRIVATE_SECTION.sub("", Path(app.srcdir, f"{INDEX}.md").read_text(encoding="utf-8"))
+
+
+def choose_pages(app: Sphinx, config: Config) -> None:
+    """Let Sphinx read only the listed pages. Remove what an earlier release may have left in the site's folder."""
+    pages = {root_doc, INDEX, *(posixpath.normpath(f"docs/{page}") for _, page in ENTRY.findall(public_index(app)))}
+    config.include_patterns = [f"{page}.md" for page in sorted(pages)]
+    if (app.outdir / ".buildinfo").is_file():
+        shutil.rmtree(app.outdir / "_downloads", ignore_errors=True)
+        for file in list(app.outdir.rglob("*.html")):
+            if (app.srcdir / file.relative_to(app.outdir)).with_suffix(".md").is_file():
+                file.unlink()
+
+
+def adapt_page(app: Sphinx, page: str, source: list[str]) -> None:
+    """Remove the links to private files, and the hints if the course has none. Add the navigation to the first page."""
+
+    def link_or_text(link: re.Match[str]) -> str:
+        target = posixpath.normpath(posixpath.join(posixpath.dirname(page), link[2]))
+        is_private = target not in app.config.include_patterns and (app.srcdir / target).exists()
+        return link[1] if is_private else link[0]
+
+    source[0] = LINK.sub(link_or_text, public_index(app) if page == INDEX else source[0])
+    if not inherited_course().settings.hints and not page.startswith("docs/"):
+        source[0] = without_hints(source[0])
     if page == root_doc:
-        source[0] += "\n```{toctree}\n:hidden:\n\nAll pages <docs/README>\n```\n"
-        source[0] += navigation(Path(app.srcdir, "docs/README.md").read_text(encoding="utf-8"))
+        source[0] += f"\n```{{toctree}}\n:hidden:\n\nAll pages <{INDEX}>\n```\n{navigation(public_index(app))}"
 
 
 def add_index_file(app: Sphinx, error: Exception | None) -> None:
@@ -55,6 +88,7 @@ def add_index_file(app: Sphinx, error: Exception | None) -> None:
 
 
 def setup(app: Sphinx) -> None:
-    """Connect our two hooks."""
-    app.connect("source-read", add_navigation)
+    """Connect our hooks."""
+    app.connect("config-inited", choose_pages)
+    app.connect("source-read", adapt_page)
     app.connect("build-finished", add_index_file)

@@ -20,7 +20,7 @@ _GZIP_WINDOW_BITS: Final = zlib.MAX_WBITS | 16
 _DOCUMENT_NAME: Final = re.compile(
     r"\.((doc|xls|ppt)[xm]|od[tspg]|pages|numbers|key|epub|jar|war|whl|egg|npz|originals)$", re.IGNORECASE
 )
-"""The endings of documents and programs that are zip archives inside. The last is a handout's `ORIGINALS_ARCHIVE`."""
+"""The endings of documents and programs that are zip archives inside. Handouts until 0.9.0 have the last."""
 _DOCUMENT_MEMBERS: Final = (
     b"[Content_Types].xml",
     b"_rels/",

@@ -9,10 +9,11 @@ from labs.course import Course
 from labs.course.given_files import files_in
 from labs.course.lab_files import CODE_SUFFIX
 from labs.go import go_submission
+from labs.update.backups import BACKUPS_FOLDER
 from labs.update.release import CHECKSUM_FILE, HARNESS_PATHS, digests_of, list_entries
 
 WORK_FOLDER: Final = "mine"
-OFFICIAL_PATHS: Final = (*HARNESS_PATHS, "examples", "runs")
+OFFICIAL_PATHS: Final = (*HARNESS_PATHS, "examples", "runs", BACKUPS_FOLDER)
 """The parts of a handout that do not contain the student's work."""
 _IMPORT: Final = re.compile(r"^[ \t]*(?:from|import) (\w+)", re.MULTILINE)
 

@@ -17,7 +17,7 @@ from typing import NoReturn
 
 import click
 
-from labs.cli import course_commands, debugging_commands, grading_commands, maintainer_commands, student_commands  # noqa: F401 (importing these modules adds their commands to `lab`)
+from labs.cli import debugging_commands, grading_commands, student_commands  # noqa: F401 (importing these modules adds their commands to `lab`)
 from labs.cli.root_command import lab
 from labs.support.disk_space import DISK_FULL_ERRNOS, DiskFull
 from labs.support.exit_status import (
@@ -32,26 +32,10 @@ from labs.support.paths import HARNESS_FOLDER
 
 __all__ = ["lab", "main"]
 
-STAFF_COMMANDS = {
-    "demo": "mistakes",
-    "handout": "handout",
-    "new-lab": "handout",
-    "grade": "grade",
-    "regrade": "grade",
-    "mistakes": "mistakes",
-    "freedoms": "mistakes",
-    "check": "dev_commands",
-    "manual": "dev_commands",
-    "mutants": "mistakes",
-    "bench": "benchmark",
-}
-"""Commands that students' repositories do not have, and the part of `labs` that each command needs."""
-
-
-# In a student's repository, remove the commands whose code is not there.
-for name, part in STAFF_COMMANDS.items():
-    if not (HARNESS_FOLDER / part).exists():
-        del lab.commands[name]
+if (HARNESS_FOLDER / "handout").is_dir():  # the wheel for students has no tools for staff
+    from labs.cli import course_commands, maintainer_commands  # noqa: F401
+else:  # it grades only for an autograder
+    lab.commands["grade"].hidden = lab.commands["regrade"].hidden = True
 
 
 def main() -> NoReturn:

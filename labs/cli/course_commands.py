@@ -32,7 +32,7 @@ def demo(opens: bool) -> int:
 @click.option("--gradescope", is_flag=True, help="Make DIR/autograder.zip for Gradescope instead.")
 @click.option("--lab", multiple=True, metavar="TESTS", help="The tests for --github or --gradescope.")
 @click.option("--seconds", type=click.FloatRange(min=0, min_open=True), help="The autograder's time limit in seconds.")
-@click.option("--reference", multiple=True, metavar="LAB", help="Include the solution of this lab, for the next one.")
+@click.option("--reference", multiple=True, metavar="LAB", help="Include the solution of this lab or optional part.")
 @click.option("--compiled/--no-compiled", default=None, help="Include it without its source code.")
 @click.option("--tests", type=EXISTING_FOLDER, metavar="DIR", help="Hidden tests for the autograder of Gradescope.")
 @language_option
@@ -40,7 +40,9 @@ def handout_(course: Course, folder: Path, gradescope: bool, tests: Path | None,
     """Make or update a repository for students.
 
     It contains the assignments, skeletons, graded tests and the ./lab command. It keeps its options, so name only those
-    that change. `--reference none` takes the solutions out again. The exit status is 3 if DIR/mine has work in it.
+    that change. `--reference none` takes the solutions out of the next release, but not out of git's history.
+
+    The exit status is 3 if DIR or its history has a solution that you have not named, or work in DIR/mine.
 
     \b
     A folder to publish for students:

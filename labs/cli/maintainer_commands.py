@@ -16,7 +16,8 @@ from labs.runner.options import FOLDER
 def manual(out: Path | None, opens: bool) -> int:
     """Build the manual as a site with search, which works offline.
 
-    Exit status: 1 if a link is broken, or if docs/README.md does not list a page.
+    It has the pages that docs/README.md lists, without the answers and solutions, so you can publish it. Exit status: 1
+    if a link is broken.
     """
     from labs import dev_commands
 

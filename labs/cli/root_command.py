@@ -3,6 +3,8 @@
 import click
 
 from labs.cli.subcommands import LabCommand, course_options
+from labs.support.paths import handout_folder, root
+from labs.update.release import version_of
 
 HELP_SECTIONS = {
     "Every day": ("test", "show", "new", "pack", "update"),
@@ -20,7 +22,7 @@ HELP_SECTIONS = {
     invoke_without_command=True,
 )
 @course_options(hidden=False)
-@click.version_option(package_name="distributed-systems-labs")
+@click.version_option(version_of(root()) if handout_folder() else None, package_name="distributed-systems-labs")
 @click.pass_context
 def lab(context: click.Context) -> None:
     """The distributed-systems labs: run, break and check your servers.

@@ -160,7 +160,8 @@ class LabCommand(click.Group):
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the commands, with their whole summaries, and then the options."""
         for title, names in self.sections.items():
-            available = [name for name in names if name in self.commands]  # a handout has no commands for staff
+            # A handout has no commands for staff.
+            available = [name for name in names if name in self.commands and not self.commands[name].hidden]
             if available:
                 with formatter.section(title):
                     rows = [(name, self.commands[name].get_short_help_str(limit=200)) for name in available]

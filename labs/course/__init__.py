@@ -22,10 +22,11 @@
 * `given_files`: Combines the staff's own skeleton with the editable files of a submission.
 * `tracebacks`: Separates the code of tests and servers from the code of the harness.
 * `exception_hints`: Begins a failure's message with the solution's exception, its line of code and a remedy.
+* `harness_files`: The files of the harness that students get.
 * `version_hash`: The version of the tests, for handouts and grades.
 
 The `Course` is passed as a value. `--course` also puts its path into the environment, where a new process finds it.
-Without it, the `course.toml` beside the harness counts. We never search the current folder, which may be a
+Without it, the `course.toml` beside the script `lab` counts. We never search the current folder, which may be a
 submission.
 """
 

@@ -8,11 +8,11 @@ from typing import Any, Final
 import msgspec
 
 from labs.course import assignment_passages, editions
-from labs.course.assignment_passages import Replacement
 from labs.course.conditions import holds
 from labs.course.course_model import Course
 from labs.course.manifest import Lab, read_toml
 from labs.support.files import glob_files
+from labs.support.markdown import Replacement, apply
 
 PASSAGES_FILE: Final = "passages.toml"
 README: Final = Path("README.md")
@@ -111,4 +111,4 @@ def _with_passages(text: str, course: Course, lab: Lab, facts: dict[str, Any]) -
             with suppress(ValueError):
                 if holds(passage.when, course, lab, facts):
                     changes.append(passage.change_of(text, passage.filled(course.parameters(lab.package))))
-    return assignment_passages.apply(text, filter(None, changes))
+    return apply(text, filter(None, changes))

@@ -95,7 +95,7 @@ class ParameterValues(dict[str, Any]):
 class Lab(msgspec.Struct, frozen=True, kw_only=True):
     """The content of a manifest.
 
-    In the file, paths start at the manifest's folder, or at `{project}`, the folder that contains the harness.
+    In the file, paths start at the manifest's folder, or at `{project}`, the folder that contains `common`.
     """
 
     folder: Path
@@ -121,6 +121,8 @@ class Lab(msgspec.Struct, frozen=True, kw_only=True):
     """The folder that contains the package from which students start."""
     given: tuple[str, ...] = ()
     """Patterns for the files of the solution's package that students get, too."""
+    solution_files: tuple[str, ...] = ()
+    """For an optional part: patterns for the files of the solution's package that only this part needs."""
     assignment: tuple[str, ...] = ("README.md", "pictures/*.svg")
     """Patterns for the files beside the manifest that `lab new` puts into the student's package."""
     tests: Path

@@ -5,7 +5,6 @@ import re
 import sys
 import sysconfig
 from collections.abc import Callable
-from pathlib import Path
 from types import FrameType
 from typing import Final
 
@@ -13,8 +12,9 @@ from common.exception_text import traceback_text
 from common.snapshot import CodeLine
 from common.wire import encodable
 from labs.course.built_in import built_in_labs
+from labs.support.paths import HARNESS_FOLDER, packages_folder
 
-_ROOT: Final = str(Path(__file__).parents[2]) + os.sep
+_ROOT: Final = HARNESS_FOLDER.parent
 
 
 def _own_prefixes() -> tuple[str, ...]:
@@ -31,6 +31,7 @@ _LIBRARY_PREFIXES: Final = (
     sysconfig.get_path("purelib") + os.sep,
     os.path.join(_ROOT, "labs", ""),
     os.path.join(_ROOT, "common", ""),
+    os.path.join(packages_folder(), "common", ""),
     "<",  # as in "<frozen runpy>"
 )
 """The paths of Python, of installed packages and of the harness begin like this."""

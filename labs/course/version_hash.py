@@ -10,9 +10,10 @@ from pathlib import Path
 
 from labs.course import editions, helper_imports
 from labs.course.course_model import Course
+from labs.course.harness_files import harness_files
 from labs.course.manifest import Lab, Suite
 from labs.support.files import all_files, glob_files
-from labs.support.paths import HARNESS_FOLDER, lab_folders, packages_folder
+from labs.support.paths import packages_folder
 from labs.update.release import TEXT_SUFFIXES
 
 
@@ -89,13 +90,10 @@ def _used_files(course: Course, file: Path) -> dict[str, Path]:
 
 
 def _harness_files(course: Course) -> dict[str, Path]:
-    parts = ("grade", "handout", "mistakes", "benchmark", "dev_commands", "graded", "runner/pytest_entry")
-    left_out = tuple(f"{folder}/" for folder in (*(HARNESS_FOLDER / name for name in parts), *lab_folders()))
-    top = f"{packages_folder()}/"
-    files = {}
-    for file in (*all_files(packages_folder() / "common"), *all_files(HARNESS_FOLDER)):
-        if file.suffix in (".py", ".go") and not f"{file}/".startswith(left_out):
-            files[str(file).removeprefix(top)] = file
+    top = packages_folder()
+    files = {str(file.relative_to(top)): file for file in all_files(top / "common")} | harness_files(course)
+    is_code = re.compile(r"(?!labs/grade/).*\.(py|go)").fullmatch
+    files = {name: file for name, file in files.items() if is_code(name)}
     if edition := course.settings.edition:
         files[edition] = editions.file_of(edition)
     return files

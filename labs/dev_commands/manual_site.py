@@ -26,7 +26,6 @@ def manual(out: Path | None, opens: bool) -> int:
         console.print(Text("lab manual: failed (see above)", "red"))
         return EXIT_FAILED
     print(f"manual  {display_path(site / 'index.html')}")
-    print("It includes the code of a model answer, so do not publish it to students.")
     if opens and not open_in_browser(site / "index.html"):
         print("There is no screen here. Open the manual in a browser.")
     return EXIT_PASSED

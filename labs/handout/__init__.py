@@ -3,6 +3,8 @@
 It has neither the solution nor anything that only staff need. The students' code is in the folder `mine`.
 
 * `student_repository`: Writes the repository. `course_files` adds the labs, and `guides` the guides.
+* `harness_wheel`: Packs the harness.
+* `given_solutions`: Chooses the files for `--reference`. `stray_solutions` finds those that would leave without it.
 * `publishing`: Makes these files the next release of a folder. `saved_options` remembers its options.
 * `autograders`: Makes the files with which Gradescope and GitHub Actions run `lab grade`.
 * `new_lab`: Writes a small lab from which staff can start their own.

@@ -15,6 +15,7 @@ import click
 from labs.catalogue.selection import select
 from labs.course import Course
 from labs.grade.ledger.points_scale import hidden_files
+from labs.handout.given_solutions import labs_among
 from labs.handout.student_repository import build
 from labs.handout.templates import HERE, fill_template
 from labs.starter import Language
@@ -30,7 +31,7 @@ GRACE_PERIOD: Final = 40.0
 """If `lab grade` is still running this many seconds after its time limit, the script `run_autograder` stops it."""
 GITHUB_TIMEOUT: Final = 3000.0
 SETUP_GO_STEP: Final = """\
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: stable # it builds each module in the version that its go.mod names
           cache: false
@@ -63,9 +64,9 @@ def gradescope(
         raise BadUsage(f"there is already an {AUTOGRADER_ZIP} in {folder}. Remove it, or choose another folder")
     with TemporaryDirectory() as scratch:
         project = Path(scratch, "project")
-        build(course, project, references, grading=True, language=language)
+        build(course, project, references, language=language)
         seconds = _fit_gradescope(seconds or GRADESCOPE_TIMEOUT)
-        options = _options(labs, references)
+        options = _options(course, labs, references)
         if hidden:
             options += ' --tests "$root/source/hidden"'
         blanks = {
@@ -98,7 +99,7 @@ def github(
     _check(course, labs)
     seconds = seconds or GITHUB_TIMEOUT
     blanks = {
-        "@OPTIONS@": _options(labs, references),
+        "@OPTIONS@": _options(course, labs, references),
         "@SECONDS@": f"{seconds:g}",
         "@MINUTES@": f"{min(seconds / 60 + 10, 360):.0f}",  # GitHub allows six hours
         "# @GO@\n": SETUP_GO_STEP if language == "go" else "",
@@ -118,9 +119,9 @@ def _fit_gradescope(seconds: float) -> float:
     return seconds
 
 
-def _options(labs: Sequence[str], references: Sequence[str]) -> str:
+def _options(course: Course, labs: Sequence[str], references: Sequence[str]) -> str:
     options = [f"--lab {shell_words.quote(lab)}" for lab in labs]
-    options += [f"--reference {lab}" for lab in references]
+    options += [f"--reference {lab.name}" for lab in labs_among(course, references)]
     return " ".join(options)
 
 

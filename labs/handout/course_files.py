@@ -18,12 +18,14 @@ from labs.catalogue.discovery import graded_items
 from labs.course import COURSE_FILE, Course, built_in_labs, editions, helper_imports
 from labs.course.assignment_pages import has_passages
 from labs.course.manifest import MANIFEST_FILE, Lab
+from labs.handout import given_solutions
 from labs.handout.guides import for_handout
 from labs.scoring.results import round_points
 from labs.starter import Language
-from labs.starter.adapt_assignments import copy_for, copy_unadapted
+from labs.starter.adapt_assignments import copy_for, copy_unadapted, keep_language
 from labs.support.exit_status import BadUsage
 from labs.support.files import copy, copy_all, glob_files
+from labs.support.page_languages import in_language
 
 _PYTHON_VERSION_GUARD: Final = """
 import sys
@@ -36,11 +38,7 @@ if sys.version_info[:2] != ({0}, {1}):
 def add_course(course: Course, folder: Path, references: Sequence[str], compiled: bool, language: Language) -> None:
     """Add the course's settings and labs, and the solutions of the labs in `references`. Raises `BadUsage`."""
     needed = dict.fromkeys(each for lab in course.labs for each in course.used_labs(lab.package))
-    useful = sorted({name for lab in needed for name in lab.builds_on})
-    if useless := set(references).difference(useful):
-        name = next(iter(useless))
-        advice = f"For --reference, choose from {', '.join(useful)}" if useful else "Use --reference none"
-        raise BadUsage(f"no other lab builds on {name!r}. {advice}")
+    given_solutions.check(course, references)
     for lab in {*course.labs, *needed}:
         _add_tests(course, lab, folder)
     for lab in needed:
@@ -52,9 +50,13 @@ def add_course(course: Course, folder: Path, references: Sequence[str], compiled
         parts = ["roles/*", "variants/*"] if editions.has_own_skeleton(lab) else ["**/*"]
         copy_unadapted(course, glob_files(lab.folder / "go", parts), folder / lab_folder(lab) / "go")
         if lab.name in references:
-            _add_solution(course, lab, folder / lab.package, compiled)
+            _add_solution(course, lab, folder / lab.package, references, compiled)
         elif chosen := starter.language_of(lab, language):
-            copy_for(course, starter.files_for(course, lab, chosen), folder / "mine")
+            files = starter.files_for(course, lab, chosen)
+            copy_for(course, files, folder / "mine")
+            keep_language(folder / "mine", files, chosen)
+        if language != "python":
+            _remove_unsolvable(lab, folder / lab_folder(lab) / "start" / lab.package, language)
         _state_points(course, lab, [folder / home / lab.package for home in (f"{lab_folder(lab)}/start", "mine", ".")])
     for top in ("mine", "tests", "examples"):
         for page in folder.glob(f"{top}/**/*.md"):
@@ -64,6 +66,14 @@ def add_course(course: Course, folder: Path, references: Sequence[str], compiled
         copy(editions.file_of(edition), folder / "tests/graded" / edition / COURSE_FILE)
     if course.file:
         _add_settings(course, folder, references, language)
+
+
+def _remove_unsolvable(lab: Lab, start: Path, language: Language) -> None:
+    """Remove the assignments that the course's language cannot solve from a lab's skeleton. The others keep both."""
+    chosen = starter.language_of(lab, language)
+    for page in start.glob("*.md"):
+        if not chosen or not in_language(page.read_text(encoding="utf-8", errors="replace"), chosen):
+            page.unlink()
 
 
 def _add_settings(course: Course, folder: Path, references: Sequence[str], language: Language) -> None:
@@ -162,20 +172,18 @@ def _add_tutorial(course: Course, lab: Lab, start: dict[Path, Path], target: Pat
     copy_unadapted(course, glob_files(lab.solution / lab.package), target / "solution" / lab.package)
 
 
-def _add_solution(course: Course, lab: Lab, target: Path, compiled: bool) -> None:
+def _add_solution(course: Course, lab: Lab, target: Path, references: Sequence[str], compiled: bool) -> None:
     """Add the solution of a lab. If `compiled` is true, leave out the source of all files that students write."""
     start = starter.starting_files(course, lab)
-    solution = glob_files(lab.solution / lab.package)
-    if not solution:
-        raise BadUsage(f"--reference {lab.name} needs a solution in {lab.solution / lab.package}")
     files = starter.assignment(course, lab)
-    for name, source in solution.items():
+    for name, source in given_solutions.files_of(course, lab, references).items():
         is_given = name in start and start[name].read_bytes() == source.read_bytes()
         if is_given or not compiled:
             files[name] = source
         elif name.suffix == ".py":
             py_compile.compile(str(source), f"{target / name}c", dfile=source.name, doraise=True, optimize=2)
     copy_for(course, files, target)
+    keep_language(target, files, "python")
     if compiled:
         if (init := target / "__init__.py").is_file():
             init.write_text(init.read_text() + _PYTHON_VERSION_GUARD.format(*sys.version_info))

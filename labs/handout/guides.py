@@ -5,7 +5,7 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import Final
 
-from labs.support.files import glob_files
+from labs.support.files import copy, glob_files
 
 GUIDE_PATTERNS: Final = (
     "docs/students/*.md",
@@ -18,17 +18,21 @@ _CHECKOUT_ONLY: Final = re.compile(r"<!-- not in a handout -->\n.*?<!-- end -->\
 """Matches a passage for readers of a checkout, or a comment for the test of a page."""
 _SUBMISSION_OPTION: Final = re.compile(r"(?<=lab )([^`\n]*) --submission mine(?![\w/-])")
 """Matches a `lab` command up to this option, but not with a longer path such as mine/lab1."""
+_PICTURE: Final = re.compile(r"\.\./pictures/[\w.-]+\.(?:svg|png|jpg)")
 _ENTRY: Final = re.compile(r"^- \[.+?\]\((.+?)\).*\n", re.MULTILINE)
 """Matches a line of the index. The group is the page's path."""
 
 
 def add_guides(project: Path, folder: Path) -> None:
-    """Write the guides from the folder `project` into a handout."""
+    """Write the guides and their pictures from the folder `project` into a handout."""
     pages = glob_files(project, GUIDE_PATTERNS)
     for name, page in pages.items():
         target = folder / name
         target.parent.mkdir(parents=True, exist_ok=True)
-        target.write_text(for_handout(page.read_text(encoding="utf-8")), encoding="utf-8")
+        text = for_handout(page.read_text(encoding="utf-8"))
+        target.write_text(text, encoding="utf-8")
+        for picture in _PICTURE.findall(text):
+            copy(page.parent / picture, target.parent / picture)
     (folder / INDEX).write_text(_index_of(pages, (project / INDEX).read_text(encoding="utf-8")), encoding="utf-8")
 
 

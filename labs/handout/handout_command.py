@@ -7,12 +7,15 @@ import msgspec
 
 from labs.course import Course
 from labs.course.manifest import MANIFEST_FILE
-from labs.handout import autograders, saved_options
+from labs.handout import autograders, given_solutions, saved_options
 from labs.handout.publishing import check_folder, work_in
 from labs.handout.saved_options import HandoutOptions
+from labs.handout.stray_solutions import StraySolutions, unlisted_files
 from labs.handout.student_repository import given_code, handout
 from labs.starter import Language, default_language
+from labs.support import shell_words
 from labs.support.exit_status import EXIT_INCONCLUSIVE, EXIT_PASSED, BadUsage
+from labs.update import git
 from labs.update.install import print_names
 from labs.update.release import version_of
 from labs.update.update_command import warn_of_outdated_assignments
@@ -28,6 +31,7 @@ def for_gradescope(course: Course, folder: Path, hidden: Path | None, typed: dic
     language = _language(course, folder, options)
     file = autograders.gradescope(course, folder, options.lab, options.seconds, options.reference, language, hidden)
     print(f"{file} is ready for Gradescope")
+    _print_withheld(course, options)
     return EXIT_PASSED
 
 
@@ -57,9 +61,7 @@ def for_students(course: Course, folder: Path, typed: dict[str, Any], names_cour
         print(line if language == "python" else f"{line} (for students who choose Python)")
     if record:
         print(f"This handout keeps these options: {options.as_typed(folder)}")
-    tutorials = [f"{lab.name} (a tutorial)" for lab in course.labs if lab.tutorial]
-    print(f"Solutions in this handout: {', '.join([*tutorials, *options.reference])}")
-    return _report_readiness(folder)
+    return _report_readiness(course, folder, options)
 
 
 def _labs_in(folder: Path) -> set[str]:
@@ -73,13 +75,43 @@ def _language(course: Course, folder: Path, options: HandoutOptions) -> Language
     return language
 
 
-def _report_readiness(folder: Path) -> int:
-    if work := work_in(folder):
+def _report_readiness(course: Course, folder: Path, options: HandoutOptions) -> int:
+    """Name all solutions that students would get. The folder is ready only if staff have asked for each of them."""
+    strays = StraySolutions(course, folder, options.reference, options.compiled)
+    work, in_folder, in_history = work_in(folder), strays.in_folder(), strays.in_history()
+    print_names("not from lab handout", unlisted_files(folder))
+    _print_withheld(course, options)
+    tutorials = [f"{lab.name} (a tutorial)" for lab in course.labs if lab.tutorial]
+    solutions = [*tutorials, *given_solutions.in_handout(course, options.reference), *in_folder]
+    solutions += [f"{name} (in git's history)" for name in in_history if name not in in_folder]
+    print(f"Solutions in this handout: {', '.join(solutions)}")
+    if work or in_folder:
         print_names("differs from the skeleton", work)
-        print(
-            f"Students would get this work. Unless they should, move it out of {folder}, and run this command again. "
-            "If you have committed it, git's history has it, too."
-        )
+        print_names("belongs to a solution", list(in_folder.values()))
+        print(f"Students would get this work. Unless they should, move it out of {folder}, and run this command again.")
+    if in_history:
+        _explain_history(course, folder, in_history)
+    if is_shallow := git.is_shallow(folder):
+        fetch = shell_words.join(["git", "-C", str(folder), "fetch", "--unshallow"])
+        print(f"This clone lacks older commits, which may have solutions. Run this, and then lab handout: {fetch}")
+    if work or in_folder or in_history or is_shallow:
         return EXIT_INCONCLUSIVE
     print(f"{folder} is ready for students, with version {version_of(folder)}. Start with {folder / 'README.md'}")
     return EXIT_PASSED
+
+
+def _print_withheld(course: Course, options: HandoutOptions) -> None:
+    for part in given_solutions.withheld_parts(course, options.reference):
+        if any(lab.optional and part.package in course.borrows(lab.package) for lab in course.labs):
+            print(f"The solution of {part.name} is left out. If students need it, add --reference {part.name}")
+
+
+def _explain_history(course: Course, folder: Path, solutions: dict[str, str]) -> None:
+    print_names("in git's history", list(solutions.values()))
+    print(
+        "Every clone has the whole history, so students can read these files. If they have not got it yet, start a new "
+        f"repository: move {folder / '.git'} away, run {shell_words.join(['git', 'init', str(folder)])}, and push to a "
+        "new address."
+    )
+    if any(name in course.known for name in solutions):
+        print("If you meant to give out a solution, name it with --reference.")

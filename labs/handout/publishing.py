@@ -9,8 +9,9 @@ from labs import starter
 from labs.course import Course
 from labs.support.exit_status import BadUsage
 from labs.support.files import EXCLUDED_PATHS, all_files, is_system_file
-from labs.update import git
-from labs.update.install import UpdateResult, differences, install, remove
+from labs.update import assignments, git, transaction
+from labs.update.backups import BACKUPS_FOLDER, save_copy
+from labs.update.install import UpdateResult, copies, differences
 from labs.update.originals import original, write
 from labs.update.release import CHECKSUM_FILE, RELEASE_FILE, Release, content_of, package_of, write_checksums
 
@@ -19,38 +20,45 @@ OWN_README: Final = "COURSE.md"
 
 
 def check_folder(folder: Path) -> None:
-    """Raise `BadUsage` unless the folder is an earlier handout, or has nothing but a README."""
+    """Finish an interrupted release. Raise `BadUsage` unless the folder is then a handout, or has only a README."""
+    if transaction.finish(folder):
+        print(f"Finished the release of {folder} that was interrupted.")
     if not folder.is_dir() or (folder / CHECKSUM_FILE).is_file():
         return
     for entry in sorted(folder.iterdir()):
-        if entry.name != ".git" and entry.stem.upper() != "README" and not is_system_file(entry.name):
+        is_expected = entry.name in (".git", BACKUPS_FOLDER) or entry.stem.upper() == "README"
+        if not is_expected and not is_system_file(entry.name):
             raise BadUsage(
                 f"{folder} contains other files, such as {entry.name}. Choose an empty folder or an earlier handout"
             )
 
 
 def publish(course: Course, fresh: Path, folder: Path, options: dict[str, Any]) -> UpdateResult:
-    """Bring the files in `fresh` into `folder`. Apart from the official ones, files that staff have changed stay."""
+    """Bring the files in `fresh` into `folder`. An edited file stays, or is saved if it is an official one."""
     old = Release.read(folder)
     if any(folder.glob("*")):  # a new folder has no committed code, even if it is inside a repository
         git.check(folder)
-    if not old.digests and (folder / "README.md").is_file():
-        (folder / "README.md").rename(folder / OWN_README)
-        print(f"Your README.md is now {OWN_README}, because the handout has a README.md for students.")
     fields = _kinds_of_code(course, fresh, old) | {"options": options}
     committed = _keep_committed_code(fresh, folder, _describe(fresh, old.number, fields))
     new = _describe(fresh, old.number, fields)
     if new.digests != old.digests:
         new = _describe(fresh, old.number + 1, fields)
-    replaced, kept = [], []
+    own_readme = {}
+    if not old.digests and (folder / "README.md").is_file():
+        own_readme = {OWN_README: folder / "README.md"}
+        print(f"Your README.md becomes {OWN_README}, because the handout has a README.md for students.")
+    replaced, kept, saved = [], [], []
     for name in differences(fresh, folder):
         content = content_of(folder / name)
-        if content is None or old.lists(name, content) or old.is_official(name) or new.is_official(name):
+        if content is None or old.lists(name, content) or not old.digests:
             replaced.append(name)
-        elif old.digests.get(name) != new.digests.get(name):
+        elif old.is_official(name) or new.is_official(name):
+            saved.append(save_copy(folder, name))
+            replaced.append(name)
+        elif not name.startswith("mine/") or old.digests.get(name) != new.digests.get(name):  # see `work_in`
             kept.append(name)
-    install(fresh, folder, replaced)
-    return UpdateResult(replaced if old.digests else [], kept, committed)
+    transaction.commit(folder, {**own_readme, **copies(fresh, folder, replaced)})
+    return UpdateResult(replaced if old.digests else [], kept, committed, saved)
 
 
 def _kinds_of_code(course: Course, fresh: Path, old: Release) -> dict[str, Any]:
@@ -99,7 +107,7 @@ def _keep_committed_code(fresh: Path, folder: Path, new: Release) -> list[str]:
             continue
         kept.add(package)
         if name not in old.digests:
-            remove(fresh, name)
+            transaction.remove(fresh, name)
         elif (content := original(folder, old, name)) is not None:
             write(fresh / name, content)
     _update_pages(fresh, new, packages - offered)
@@ -112,7 +120,7 @@ def _update_pages(fresh: Path, new: Release, packages: set[str]) -> None:
     with_pages = {package_of(name) for name in pages if (fresh / name).is_file()}
     for name, copy in pages.items():
         if package_of(name) in with_pages:
-            write(fresh / name, (fresh / copy).read_bytes())
+            write(fresh / name, assignments.rendered(fresh / copy, "python"))  # only Python has given solutions
 
 
 def work_in(folder: Path) -> list[str]:

@@ -54,6 +54,7 @@ def run(opens: bool) -> int:
 
     _heading("4. The tests of 2015 have passed. Ours has found a stale read, and the report draws it")
     show_command.show(str(runs_folder() / "latest"), opens, record=partial(recording.record, course=inherited_course()))
+    click.echo(f"The report shows lines of our solution of {LAB}, so do not publish it to students.")
     click.echo(f"The same test in real processes: {command()} test {OUR_TEST} {shell_words.join(submission)}")
     return EXIT_PASSED
 

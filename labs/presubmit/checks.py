@@ -35,12 +35,12 @@ def check(course: Course, suites: Sequence[Suite], original: Path, unpacked: Pat
     seconds = local_vs_grader.PROGRAM_TEST_TIMEOUT if command else local_vs_grader.PYTHON_TEST_TIMEOUT
     print("Rehearsing the grading", flush=True)
     with TemporaryDirectory() as scratch, ThreadPoolExecutor(1) as thread:
-        harness = official_files.pristine_folder(paths.packages_folder(), Path(scratch))
-        modules = grader_libraries.grader_modules(course, package, harness)
-        reading = thread.submit(check_code, course, package, command, unpacked, harness, modules)
+        official = official_files.pristine_folder(paths.packages_folder(), Path(scratch))
+        modules = grader_libraries.grader_modules(course, package, official)
+        reading = thread.submit(check_code, course, package, command, unpacked, official, modules)
         try:
             rehearsal = local_vs_grader.rehearse(
-                course, suites, original, unpacked, harness, modules, seconds, _own_go(command)
+                course, suites, original, unpacked, official, modules, seconds, _own_go(command)
             )
         except CheckFailed as error:
             print(f"Not checked: whether your servers start in grading. This machine could not try it: {error}")
@@ -78,7 +78,7 @@ def check_code(
     package: str,
     command: SubmissionCommand | None,
     unpacked: Path,
-    harness: Path,
+    official: Path,
     modules: Collection[str],
 ) -> list[Discrepancy]:
     """Return the problems that show without a test: in the source, or when it is imported."""
@@ -88,7 +88,7 @@ def check_code(
     if command is None:
         found += python_sandbox_lint.differences(code, package, modules)
         with _if_possible("whether the grader can import your code"):
-            imports = trial_import.run(course, package, code, harness, modules)
+            imports = trial_import.run(course, package, code, official, modules)
         with _if_possible("whether all names are defined"):
             found = _merged(found, ruff_check.problems(code, _imported_files(code, package, imports), imports.names))
     elif command.kit:

@@ -29,7 +29,7 @@ from labs.sandbox.emulation import ERROR_PREFIX
 from labs.sandbox.limits import Limits
 from labs.sandbox.policy import Sandbox
 from labs.support.exit_status import BadUsage
-from labs.support.paths import python_path
+from labs.support.paths import python_path, variables_for
 from labs.support.text import printable
 
 CONFIRMATION_ROUNDS: Final = 4
@@ -68,7 +68,7 @@ class RehearsalResult:
 class _Worker:
     """A process that runs `worker.py`."""
 
-    def __init__(self, setup: WorkerSetup, module_path: str, environment: Mapping[str, str]) -> None:
+    def __init__(self, setup: WorkerSetup, environment: Mapping[str, str]) -> None:
         os.mkdir(setup.scratch)
         self._log = Path(setup.scratch).with_suffix(".log")
         with self._log.open("wb") as log:
@@ -77,7 +77,7 @@ class _Worker:
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=log,
-                env={**os.environ, **environment, "PYTHONPATH": module_path},
+                env={**os.environ, **environment},
             )
 
     @cached_property
@@ -111,14 +111,14 @@ def rehearse(
     suites: Sequence[Suite],
     original: Path,
     unpacked: Path,
-    harness: Path,
+    official: Path,
     libraries: Collection[str],
     seconds: float,
     environment: Mapping[str, str],
 ) -> RehearsalResult:
     """Compare the `unpacked` archive with the student's `original` folder. Raises `CheckFailed`.
 
-    `harness` is the folder with the official `labs` and `common`. Both sides get the variables in `environment`.
+    `official` is the folder with the untouched `common` and tests. Both sides get the variables in `environment`.
     """
     package, names = suites[0].package, [suite.name for suite in suites]
 
@@ -126,11 +126,11 @@ def rehearse(
         with TemporaryDirectory() as scratch:
             as_graded = WorkerSetup(package, names, str(unpacked), f"{scratch}/grader")
             at_home = WorkerSetup(package, names, str(original), f"{scratch}/home")
-            with closing(_Worker(as_graded, str(harness), environment)) as grader:
+            with closing(_Worker(as_graded, {**environment, **variables_for(official)})) as grader:
                 sandbox = rehearsal_sandbox(course, Path(as_graded.scratch), libraries, tries_sandbox)
                 grader.send(sandbox)
                 ready = grader.ready
-                with closing(_Worker(at_home, python_path(), environment)) as home:
+                with closing(_Worker(at_home, {**environment, "PYTHONPATH": python_path()})) as home:
                     home.send(None)
                     return _compare(ready, grader, home, seconds, has_sandbox=bool(sandbox.layers))
 

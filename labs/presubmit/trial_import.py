@@ -15,21 +15,22 @@ from labs.presubmit.local_vs_grader import rehearsal_sandbox
 from labs.presubmit.worker_protocol import ImportReport
 from labs.sandbox.policy import allowed_environment
 from labs.support import awake_clock
+from labs.support.paths import variables_for
 
 IMPORT_TIMEOUT: Final = 10.0
 """Seconds for one import. In grading, a server has this long for its whole start."""
 WORKER_TIMEOUT: Final = 60.0
 
 
-def run(course: Course, package: str, code: Path, harness: Path, libraries: Collection[str]) -> ImportReport:
-    """Import a lab from the folder `code`. `harness` has the official `labs` and `common`. Raises `CheckFailed`."""
+def run(course: Course, package: str, code: Path, official: Path, libraries: Collection[str]) -> ImportReport:
+    """Import a lab from the folder `code`. `official` has the untouched `common`. Raises `CheckFailed`."""
     with TemporaryDirectory() as name:
         scratch = Path(name).resolve()
         home = scratch / "home"
         home.mkdir()
         settings = rehearsal_sandbox(course, scratch, libraries, probes=False).plan(course, package, [code], None)
         arguments = [msgspec.json.encode(settings).decode(), package, str(code), str(IMPORT_TIMEOUT)]
-        variables = {"PYTHONPATH": str(harness), "TMPDIR": str(scratch), "LAB_RUN": "import"}
+        variables = variables_for(official) | {"TMPDIR": str(scratch), "LAB_RUN": "import"}
         return _run_worker(arguments, home, allowed_environment() | variables)
 
 

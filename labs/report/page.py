@@ -153,7 +153,7 @@ def sections_of(reported_tests: Iterable[ReportedTest], course: Course | None) -
                 _fill(section, reported.trace, course)
                 if section.diagram and reported.trace.name == events.FILE:
                     _add_inside(section, reported.trace.parent)
-            except (events.UnreadableTrace, OSError) as error:
+            except (events.UnreadableTrace, OSError, msgspec.DecodeError) as error:
                 section.problem = f"The trace cannot be shown: {error}"
         yield section
 
@@ -185,7 +185,7 @@ def _add_inside(section: Section, folder: Path) -> None:
         section.inside_problem = f"{status.problem} Run the test again:" if status.command else status.problem
         section.inside_command = status.command
     else:
-        section.inside = b64encode((folder / inside_record.FILE).read_bytes()).decode()
+        section.inside = b64encode(inside_record.for_report(folder)).decode()
 
 
 def _name(reported: ReportedTest) -> str:

@@ -83,11 +83,17 @@ def _joined(context: click.Context, option: click.Parameter, values: tuple[str, 
 
 
 class _BaseLabs(click.types.StringParamType):
-    """The value of `--reference`: names of labs, separated by commas. Another lab must build on each of them."""
+    """The value of `--reference`: names of labs, separated by commas. Another lab must build on each of them.
+
+    An optional part stands for its lab, so that staff can use the same options as for `lab handout`.
+    """
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
-        names = sorted({name for lab in inherited_course().known.values() for name in lab.builds_on})
-        return ",".join(click.Choice(names).convert(name, param, ctx) for name in lab_names(value))
+        known = inherited_course().known
+        bases = {known[name].package: name for lab in known.values() for name in lab.builds_on if name in known}
+        meant = {lab.name: bases[lab.package] for lab in known.values() if lab.package in bases}
+        choice = click.Choice(sorted(bases.values()))
+        return ",".join(choice.convert(meant.get(name, name), param, ctx) for name in lab_names(value))
 
 
 class TypedPath(click.Path):

@@ -22,7 +22,7 @@ from labs.sandbox.layers import Layer, LayerName
 from labs.sandbox.limits import NO_CORE_DUMP, Limits
 from labs.support.clean_environment import for_servers
 from labs.support.exit_status import BadUsage
-from labs.support.paths import is_checkout, packages_folder
+from labs.support.paths import HANDOUT_VARIABLE, HARNESS_FOLDER, is_checkout, packages_folder
 
 FILE: Final = "sandbox.json"
 """The report in the run's folder: which layers were active, and why others were not."""
@@ -69,6 +69,7 @@ ALLOWED_ENV_VARS: Final = (
     "PYTHONIOENCODING",
     "PYTHONUTF8",
     "LAB_LOOP",
+    HANDOUT_VARIABLE,
     "GOMAXPROCS",
 )
 """The environment variables that a submission may see, besides those that begin with LC_."""
@@ -176,7 +177,7 @@ class Sandbox(msgspec.Struct, frozen=True):
         """Return the files and folders of the harness and of the labs that no server needs."""
         allowed = list(readable_paths(self.other_labs))
         ours = []
-        for path in packages_folder().iterdir():
+        for path in {HARNESS_FOLDER, *packages_folder().iterdir()}:
             is_needed = is_inside(path, allowed) or _contains_any(path, allowed)
             if not is_needed:
                 ours.append(path.resolve())
@@ -313,9 +314,9 @@ def _without_ours(paths: Iterable[Path], other_labs: Iterable[str]) -> Iterator[
     """Yield those of the paths that exist, but leave out our tests, the harness and the reference solutions.
 
     If the harness was installed by pip, our files are in the same folder as other packages, which stay readable. In a
-    checkout of our repository, everything is hidden except `common` and Python.
+    checkout or a handout, everything is hidden except `common` and Python.
     """
-    hidden = [path for path in packages_folder().resolve().iterdir() if _is_ours(path)]
+    hidden = [HARNESS_FOLDER.resolve(), *filter(_is_ours, packages_folder().resolve().iterdir())]
     hidden += [Path(folder).resolve() for folder in HIDDEN_SYSTEM_FOLDERS]
     hidden += map(Path, other_labs)
     hidden += Path(sys.base_prefix).resolve().glob("envs")  # conda's other environments may have the reference solution

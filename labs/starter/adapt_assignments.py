@@ -15,6 +15,8 @@ from labs.course.conditions import holds
 from labs.course.manifest import Lab
 from labs.support.exit_status import BadUsage
 from labs.support.files import copy
+from labs.support.markdown import Replacement, apply
+from labs.support.page_languages import Language, in_language
 from labs.support.paths import display_path
 from labs.update.release import TEXT_SUFFIXES
 
@@ -49,6 +51,19 @@ def copy_for(
 def copy_unadapted(course: Course, files: dict[Path, Path], folder: Path) -> None:
     """Copy files into a folder as they are, except that the course may leave out hints. Raises `BadUsage`."""
     _write(course, files, {}, folder)
+
+
+def keep_language(folder: Path, files: Collection[Path], language: Language) -> None:
+    """Remove all that is for the other language from these copied files: phrases, whole pages, and their pictures."""
+    both = {name: _read(folder / name) for name in files if name.suffix == ".md" and (folder / name).is_file()}
+    pages = {name: in_language(text, language) for name, text in both.items()}
+    for name, text in pages.items():
+        if text:
+            (folder / name).write_bytes(text.encode(errors="surrogateescape"))
+        elif both[name]:
+            (folder / name).unlink()
+    for picture in _pictures_in(both, files) - _pictures_in(pages, files):
+        (folder / picture).unlink(missing_ok=True)
 
 
 def _write(
@@ -128,7 +143,7 @@ def _adapted(course: Course, lab: Lab, name: Path, source: Path, command: str) -
     changes = _changes(before, chosen, dropped, course, lab)
     if course_tests(course).leaves_out_tests:  # otherwise `lab new` need not import the tests
         changes += assignment_passages.without_tests(before, left_out_titles(course, parts))
-    text = without_empty_hints(assignment_passages.apply(before, changes)).replace("./lab ", f"{command} ")
+    text = without_empty_hints(apply(before, changes)).replace("./lab ", f"{command} ")
     for_students = text if course.settings.hints else _without_hints(text, source)
     for rule in dropped:
         if re.search(rf"\b{rule}\b", for_students):
@@ -136,11 +151,9 @@ def _adapted(course: Course, lab: Lab, name: Path, source: Path, command: str) -
     return None if text == before else text
 
 
-def _changes(
-    text: str, chosen: list[Passage], dropped: list[str], course: Course, lab: Lab
-) -> list[assignment_passages.Replacement]:
+def _changes(text: str, chosen: list[Passage], dropped: list[str], course: Course, lab: Lab) -> list[Replacement]:
     """Return the changes for the chosen passages and the dropped rules."""
-    changes: list[assignment_passages.Replacement] = []
+    changes: list[Replacement] = []
     instead: dict[str, str] = {}
     for passage in chosen:
         new = passage.filled(course.parameters(lab.package))

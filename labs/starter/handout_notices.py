@@ -17,6 +17,7 @@ from labs.support.files import all_files
 from labs.support.paths import command, root
 from labs.support.text import printable
 from labs.update import git
+from labs.update.assignments import own_pages
 from labs.update.conflicts import conflicted_files
 from labs.update.release import SWITCHED_OFF_FILE
 from labs.update.update_command import warn_of_outdated_assignments
@@ -47,6 +48,8 @@ def _from_git(course: Course, labs: list[Lab], mine: Path) -> Iterator[str]:
     """Yield the notices that depend on the index or the history. Raises `GitFailed`."""
     if conflicted := conflicted_files(root()):
         yield f"Warning: git has left a conflict in {min(conflicted)}. Run: {command()} update"
+    if pages := own_pages(root(), root()).changes:
+        yield f"{min(pages)} is outdated, or for another language. Run: {command()} update"
     for lab in labs:
         if not lab_switch.is_off(mine / lab.package) and outdated_skeleton(course, lab, mine):
             renew = f"{command()} new {lab.name} {shell_words.quote(str(mine))}"

@@ -1,13 +1,11 @@
 """The language in which students write a lab."""
 
 from pathlib import Path
-from typing import Literal
 
 from labs.course import Course
 from labs.course.manifest import Lab
 from labs.go import go_submission
-
-Language = Literal["python", "go"]
+from labs.support.page_languages import Language
 
 
 def default_language(course: Course, folder: Path) -> Language:

@@ -1,45 +1,31 @@
 """The files of a handout of which the grader has its own copy, and a student's changes to them."""
 
-import shutil
-import zipfile
-from collections.abc import Collection
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from labs.support.files import all_files
-from labs.update.release import ORIGINALS_ARCHIVE, digests_of, read_checksums
+from labs.support.files import copy
+from labs.update.git import GitFailed
+from labs.update.originals import original, write
+from labs.update.release import CHECKSUM_FILE, Release, digests_of
 
 MAX_FILES_SHOWN: Final = 3
 
 
-def _official(names: Collection[str]) -> list[str]:
-    """Select the official files from all files of a handout. Each package at its top is official, such as `common`."""
-    official = []
-    for name in names:
-        top = name.partition("/")[0]
-        is_package = top != "mine" and f"{top}/__init__.py" in names
-        if is_package or top in ("tests", "course.toml", "requirements.txt"):
-            official.append(name)
-    return official
-
-
-def save_originals(handout: Path) -> None:
-    """Write `ORIGINALS_ARCHIVE` into a new handout, without timestamps, so that it changes only if a file does."""
-    names = {str(file.relative_to(handout)) for file in all_files(handout)}
-    with zipfile.ZipFile(handout / ORIGINALS_ARCHIVE, "w") as archive:
-        for name in sorted(_official(names)):
-            if not name.startswith("labs/"):
-                archive.writestr(zipfile.ZipInfo(name), (handout / name).read_bytes(), zipfile.ZIP_DEFLATED)
+def _official(release: Release) -> list[str]:
+    """Return the files of a release that the grader has its own copy of."""
+    tops = ("tests", "course.toml", "requirements.txt")
+    return [name for name in release.digests if release.is_in_package(name) or name.partition("/")[0] in tops]
 
 
 def changed_files(repository: Path) -> list[str]:
     """Return the official files that a student has changed, and the modules that the student has added to `common`."""
-    digests = read_checksums(repository)
-    if not digests:
+    release = Release.read(repository)
+    if not release.digests:
         return []
-    changed = [name for name in _official(digests) if _differs(repository / name, digests[name])]
+    changed = [name for name in _official(release) if _differs(repository / name, release.digests[name])]
     modules = {str(file.relative_to(repository)) for file in repository.glob("common/**/[!.]*.py")}
-    return sorted([*changed, *(modules - digests.keys())])
+    return sorted([*changed, *(modules - release.digests.keys())])
 
 
 def _differs(file: Path, digest: str) -> bool:
@@ -57,15 +43,17 @@ def describe_changes(repository: Path) -> str:
     return f"the grader will not see your changes to {names}. Move your code into mine/."
 
 
-def pristine_folder(repository: Path, copy: Path) -> Path:
-    """Return a folder with the official files: the repository if these are unchanged, or else the new folder `copy`."""
-    if not changed_files(repository) or not zipfile.is_zipfile(repository / ORIGINALS_ARCHIVE):
+def pristine_folder(repository: Path, scratch: Path) -> Path:
+    """Return a folder with the official files: the repository if these are unchanged, or else the folder `scratch`."""
+    changed = changed_files(repository)
+    if not changed:
         return repository
-    shutil.copytree(repository / "labs", copy / "labs")  # with its compiled modules, so that it starts as quickly
-    for name in read_checksums(repository):
-        if (repository / name).is_file() and not name.startswith(("labs/", "mine/", "docs/")):
-            (copy / name).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(repository / name, copy / name)
-    with zipfile.ZipFile(repository / ORIGINALS_ARCHIVE) as archive:
-        archive.extractall(copy)
-    return copy
+    release = Release.read(repository)
+    for name in (*release.digests, CHECKSUM_FILE):
+        if (repository / name).is_file() and not name.startswith(("mine/", "docs/")):
+            copy(repository / name, scratch / name)
+    for name in release.digests.keys() & changed:
+        with suppress(GitFailed):  # `lab pack` does not need git, and has warned of the changed file
+            if (content := original(repository, release, name)) is not None:
+                write(scratch / name, content)
+    return scratch

@@ -7,9 +7,10 @@ from pathlib import Path
 from labs.course import Course, editions
 from labs.course.manifest import MANIFEST_FILE, Lab
 from labs.go import go_submission
-from labs.starter.languages import Language, has_go
+from labs.starter.languages import has_go
 from labs.support.exit_status import BadUsage
 from labs.support.files import glob_files
+from labs.support.page_languages import Language
 from labs.update.release import TEXT_SUFFIXES
 
 

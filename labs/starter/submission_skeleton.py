@@ -4,6 +4,7 @@ import shutil
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Final
 
 from labs.course import Course, lab_switch
@@ -12,13 +13,14 @@ from labs.course.manifest import Lab
 from labs.course.submission import SwitchedOff, commands
 from labs.go import go_submission
 from labs.starter import adapt_assignments
-from labs.starter.languages import Language, default_language, has_go
-from labs.starter.skeleton_files import files_for, given, given_code, place_of_given
+from labs.starter.languages import default_language, has_go
+from labs.starter.skeleton_files import files_for, given, given_code, place_of_given, starting_files
 from labs.support.exit_status import BadUsage
 from labs.support.files import glob_files, remove_if_empty
+from labs.support.page_languages import Language
 from labs.support.paths import command
 from labs.update.originals import HandedOut
-from labs.update.release import CHECKSUM_FILE
+from labs.update.release import CHECKSUM_FILE, content_of
 
 _OTHER_LANGUAGE: Final[dict[Language, Language]] = {"python": "go", "go": "python"}
 
@@ -31,9 +33,10 @@ def new(course: Course, lab: str, folder: Path, language: Language | None = None
     """
     chosen = _lab_named(course, lab)
     if outdated := outdated_skeleton(course, chosen, folder):
-        current = files_for(course, chosen, _language_in(folder, chosen))
+        present = _language_in(folder, chosen)
+        current = files_for(course, chosen, present)
         _remove(outdated, folder)
-        _add_missing(course, current, folder)
+        _add_missing(course, current, folder, present)
         print(f"Replaced the unchanged skeleton of {chosen.name} by the newer one.")
     if chosen.package in course.given:
         return _new_given(course, chosen, folder)
@@ -46,7 +49,8 @@ def new(course: Course, lab: str, folder: Path, language: Language | None = None
     for each in replaced:
         if not _is_begun(course, each, folder, language):
             files |= files_for(course, each, language)
-    _add_missing(course, files, folder)
+            _remove(_unchanged_pages(course, each, folder, old_language), folder)
+    _add_missing(course, files, folder, language)
     for each in replaced:
         _remove(_code(each, folder, old_language), folder)
         print(f"Replaced the unchanged {old_language.title()} skeleton of {each.name}.")
@@ -76,7 +80,7 @@ def restore_given(course: Course, name: str, folder: Path, language: Language | 
             return []
     files = given_code(course, lab) if present == "python" else go_submission.skeleton([])
     missing = [folder / each for each in files if not (folder / each).exists()]
-    _add_missing(course, files, folder)
+    _add_missing(course, files, folder, present)
     return missing
 
 
@@ -93,14 +97,24 @@ def outdated_skeleton(course: Course, lab: Lab, folder: Path) -> list[Path]:
     return names if all(handed_out.has(f"mine/{name}", (folder / name).read_bytes()) for name in names) else []
 
 
-def _add_missing(course: Course, files: dict[Path, Path], folder: Path) -> None:
+def _add_missing(course: Course, files: dict[Path, Path], folder: Path, language: Language) -> None:
     present = {name for name in files if (folder / name).exists()}
     adapt_assignments.copy_for(course, files, folder, command(), skip=present)
+    adapt_assignments.keep_language(folder, files.keys() - present, language)
+
+
+def _unchanged_pages(course: Course, lab: Lab, folder: Path, language: Language) -> list[Path]:
+    """Return a lab's assignments in a submission that are as `lab new` writes them for this language."""
+    pages = {lab.package / name: file for name, file in starting_files(course, lab).items() if name.suffix == ".md"}
+    with TemporaryDirectory() as scratch:
+        _add_missing(course, pages, Path(scratch), language)
+        fresh = {name: file.read_bytes().split() for name, file in glob_files(Path(scratch)).items()}
+    return [name for name, words in fresh.items() if (content_of(folder / name) or b"").split() == words]
 
 
 def _new_given(course: Course, lab: Lab, folder: Path) -> Path:
     """Add the files of the staff's skeleton that the folder lacks."""
-    _add_missing(course, files_for(course, lab, "python"), folder)
+    _add_missing(course, files_for(course, lab, "python"), folder, default_language(course, folder))
     top = folder / place_of_given(course, lab)
     return top / lab.package if (top / lab.package).is_dir() else top
 

@@ -39,10 +39,10 @@ def is_empty(folder: Path, ignored: Container[str] = ()) -> bool:
     return all(entry.name in ignored or is_system_file(entry.name) for entry in folder.iterdir())
 
 
-def remove_if_empty(folder: Path) -> None:
-    """Delete a folder if it exists, and has nothing but system files."""
+def remove_if_empty(folder: Path, ignored: Container[str] = ()) -> None:
+    """Delete a folder if it exists, and has nothing but system files and the `ignored` names."""
     with contextlib.suppress(OSError):
-        if is_empty(folder):
+        if is_empty(folder, ignored):
             shutil.rmtree(folder)
 
 

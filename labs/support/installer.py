@@ -61,6 +61,10 @@ class Installer:
         """Install the checkout itself, so that edits take effect at once. This needs setuptools in .venv."""
         self._install("--no-deps", "--no-build-isolation", "--editable", str(self._root))
 
+    def install_wheel(self, file: Path) -> None:
+        """Install a wheel in place of any other version of its package."""
+        self._install("--no-deps", str(file))
+
     def add_pip(self) -> None:
         """Put pip into .venv if it is missing. Users install their own packages with it, even if we have used uv."""
         if self._has_pip():

@@ -1,8 +1,9 @@
-"""The folders of the project, in a checkout and in an installation by pip."""
+"""The folders of the project, in a checkout, in a handout and in an installation by pip."""
 
 import fcntl
 import os
 import sys
+from functools import cache
 from pathlib import Path
 from typing import Final
 
@@ -12,17 +13,32 @@ HARNESS_FOLDER: Final = Path(__file__).parents[1]
 """The package `labs`, which is the harness."""
 COURSE_VARIABLE: Final = "LAB_COURSE"
 HANDOUT_CHECKSUMS: Final = "labs/handout.sha256"
+HANDOUT_WHEEL: Final = "labs/harness.whl"
+"""The harness in a handout. `./lab` installs it into `.venv`."""
+HANDOUT_SETTING: Final = "handout"
+"""The file in a handout's `.venv` into which `./lab` has written the handout's path."""
+HANDOUT_VARIABLE: Final = "LAB_HANDOUT"
+"""The environment variable that names another handout, such as the untouched copy on which `lab pack` rehearses."""
 _MAXPATHLEN: Final = 1024
 """The size of the buffer for `F_GETPATH` on macOS."""
 
 
+@cache
+def handout_folder() -> Path | None:
+    """Return the handout or autograder for which this harness runs. It is None if the harness has its own labs."""
+    if folder := os.environ.get(HANDOUT_VARIABLE):
+        return Path(folder)
+    setting = Path(sys.prefix, HANDOUT_SETTING)
+    return Path(os.fsdecode(setting.read_bytes())) if setting.is_file() else None
+
+
 def root() -> Path:
-    """Return the folder to which the ids of graded tests are relative: the checkout, or the installed package."""
-    return HARNESS_FOLDER if (HARNESS_FOLDER / "graded").is_dir() else HARNESS_FOLDER.parent
+    """Return the folder to which the ids of graded tests are relative: the handout, checkout or installed package."""
+    return handout_folder() or (HARNESS_FOLDER if (HARNESS_FOLDER / "graded").is_dir() else HARNESS_FOLDER.parent)
 
 
 def is_checkout() -> bool:
-    """Whether this is a checkout of the project."""
+    """Whether `root` is a folder with the script `lab`: a checkout of the project, or a handout."""
     return (root() / "pyproject.toml").is_file()
 
 
@@ -32,8 +48,8 @@ def is_handout() -> bool:
 
 
 def packages_folder() -> Path:
-    """Return the folder that contains `labs` and the lab packages."""
-    return HARNESS_FOLDER.parent
+    """Return the folder that contains `common` and the lab packages."""
+    return handout_folder() or HARNESS_FOLDER.parent
 
 
 def python_path() -> str:
@@ -48,6 +64,12 @@ def python_path() -> str:
     if inherited := os.environ.get("PYTHONPATH"):
         entries.append(inherited)
     return os.pathsep.join(entries)
+
+
+def variables_for(packages: Path) -> dict[str, str]:
+    """Return the variables with which a new Python process uses this harness, and `packages` as `packages_folder`."""
+    variables = {"PYTHONPATH": os.pathsep.join(dict.fromkeys([str(packages), str(HARNESS_FOLDER.parent)]))}
+    return variables | {HANDOUT_VARIABLE: str(packages)} if handout_folder() else variables
 
 
 def lab_folders() -> list[Path]:

@@ -1,9 +1,11 @@
 """The view inside the servers of a simulated failure, as a file beside its trace.
 
-`labs/inside` writes the file, and the report embeds it as it is. It is JSON, compressed with gzip.
+`labs/inside` writes the file, and the report embeds it without the lines that it never shows. It is JSON, compressed
+with gzip.
 """
 
 import gzip
+from itertools import groupby
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -13,13 +15,18 @@ from labs.support import compressed
 from labs.traces.variables import ValueKind
 
 FILE: Final = "inside.json.gz"
+CONTEXT_LINES: Final = 2
+"""A report shows this many lines around each line that ran."""
+SHORTEST_GAP: Final = 5
+"""It also shows a stretch of fewer lines between these. `source.js` has the same two numbers."""
 
 
 class SourceFile(msgspec.Struct):
     """A file of the user, as it was in the run."""
 
     name: str
-    lines: list[str]
+    lines: list[str | None]
+    """In a report, None stands for a line that is not shown."""
 
 
 class StoredValue(NamedTuple):
@@ -85,11 +92,34 @@ class InsideRecord(msgspec.Struct):
 
     def write(self, folder: Path) -> None:
         """Save the record in the folder of its trace. An equal file stays, so the report stays up to date."""
-        content = gzip.compress(msgspec.json.encode(self), compresslevel=5, mtime=0)
+        content = _packed(self)
         if not (folder / FILE).exists() or (folder / FILE).read_bytes() != content:
             draft = folder / f".{FILE}"
             draft.write_bytes(content)
             draft.replace(folder / FILE)
+
+
+def for_report(folder: Path) -> bytes:
+    """Return the record in a folder with only the lines near those that ran. People pass reports on."""
+    record = msgspec.json.decode(compressed.read(folder / FILE), type=InsideRecord)
+    steps = [step for row in record.rows for process in row.processes for step in process.steps]
+    ran = {place for step in steps for place in step.lines}
+    for index, file in enumerate(record.files):
+        file.lines = _only_shown(file.lines, [number for each, number in ran if each == index])
+    return _packed(record)
+
+
+def _only_shown(lines: list[str | None], ran: list[int]) -> list[str | None]:
+    near = {number + offset for number in ran for offset in range(-CONTEXT_LINES, CONTEXT_LINES + 1)}
+    shown: list[str | None] = []
+    for is_near, numbers in groupby(range(1, len(lines) + 1), near.__contains__):
+        stretch = [lines[number - 1] for number in numbers]
+        shown += stretch if is_near or len(stretch) < SHORTEST_GAP else [None] * len(stretch)
+    return shown
+
+
+def _packed(record: InsideRecord) -> bytes:
+    return gzip.compress(msgspec.json.encode(record), compresslevel=5, mtime=0)
 
 
 class RecordStatus(msgspec.Struct):

@@ -9,9 +9,10 @@ import re
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from labs.update import git
-from labs.update.install import remove, save_copy
-from labs.update.originals import HandedOut, release_in, write
+from labs.support.paths import HANDOUT_WHEEL
+from labs.update import git, transaction
+from labs.update.backups import save_copy
+from labs.update.originals import HandedOut, release_in
 from labs.update.release import CHECKSUM_FILE, Release, content_of, package_of, read_checksums
 
 _CONFLICT: Final = re.compile(
@@ -36,7 +37,8 @@ def _has_markers(content: bytes | None) -> bool:
 
 def conflicted_files(repository: Path) -> set[str]:
     """Return the files that git has not merged, and the handout's files that were committed with markers."""
-    marked = {name for name in read_checksums(repository) if _has_markers(content_of(repository / name))}
+    texts = read_checksums(repository).keys() - {HANDOUT_WHEEL}
+    marked = {name for name in texts if _has_markers(content_of(repository / name))}
     return marked | git.unmerged(repository)
 
 
@@ -56,11 +58,7 @@ def resolve(repository: Path, new: Release) -> Resolution:
         git.check_index_is_free(repository)
     # Git has now answered all questions. If it had failed, no file would have been changed.
     saved = [save_copy(repository, name) for name in edited]
-    for name, content in sorted(chosen.items()):
-        if content is None:
-            remove(repository, name)
-        else:
-            write(repository / name, content)
+    transaction.commit(repository, chosen)
     resolved = chosen.keys() | (conflicted & {CHECKSUM_FILE})
     return Resolution(sorted(resolved), sorted(conflicted - resolved), saved)
 

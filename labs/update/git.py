@@ -4,9 +4,11 @@ A folder outside of any repository gets empty answers, and needs no git. In a re
 `GitFailed` if git fails. An empty answer would mean that nothing is committed, and an update would replace that work.
 """
 
+import io
 import os
+import re
 import subprocess
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 from typing import Final
 
@@ -16,6 +18,8 @@ _GIT: Final = ("git", "--literal-pathspecs", "-c", "core.fsmonitor=")
 """The folder may be a submission, whose settings could otherwise make git start a program."""
 _CEILINGS_ENV_VAR: Final = "GIT_CEILING_DIRECTORIES"
 """Git's list of folders that it does not enter when it searches upwards for a repository."""
+_NEW_BLOB: Final = re.compile(rb":\d+ 100\d+ \w+ (\w+) [AMT]\0([^\0]*)\0")
+"""Matches a regular file that was added or changed, in the output of `git log --raw -z`: its new hash, and its name."""
 NO_SUCH_REVISION: Final = 1
 """The exit status with which `rev-parse --verify --quiet` answers that a name stands for nothing."""
 
@@ -61,7 +65,7 @@ def _may_hold_commits(path: Path) -> bool:
     return os.path.lexists(path) and not is_empty
 
 
-def output(folder: Path, *arguments: str, answers: Collection[int] = ()) -> bytes:
+def output(folder: Path, *arguments: str, answers: Collection[int] = (), stdin: bytes = b"") -> bytes:
     """Return the output of a git command, which is empty outside of a repository. `answers` is as in `run`."""
     if not folder.exists():  # a new handout has no commits, even inside a repository
         return b""
@@ -71,7 +75,7 @@ def output(folder: Path, *arguments: str, answers: Collection[int] = ()) -> byte
         environment[_CEILINGS_ENV_VAR] = str(top.parent)
     elif "GIT_DIR" not in environment:
         return b""
-    return run([*_GIT, *arguments], folder, environment, answers=answers)
+    return run([*_GIT, *arguments], folder, environment, stdin, answers)
 
 
 def check(folder: Path) -> None:
@@ -146,6 +150,29 @@ def added_lines(folder: Path, name: str) -> bytes:
     options = ("--format=", "--unified=0", "--root", "-m", "--text", "--no-color", "--no-ext-diff")
     patches = output(folder, "log", *options, *_both_sides(folder), "--", name)
     return b"\n".join(line[1:] for line in patches.splitlines() if line.startswith(b"+"))
+
+
+def all_versions(folder: Path, is_wanted: Callable[[str], bool]) -> list[tuple[str, bytes]]:
+    """Return each content that the wanted files have had in any branch or tag, with the name of the file."""
+    head = ["HEAD"] if _last_commit(folder) else []
+    options = ("--format=", "--raw", "-z", "--no-abbrev", "--no-renames", "--root", "-m", "--relative")
+    changes = output(folder, "log", *options, "--full-history", *head, "--branches", "--tags", "--remotes", "--", ".")
+    versions = {(os.fsdecode(name), blob) for blob, name in _NEW_BLOB.findall(changes)}
+    wanted = sorted((name, blob) for name, blob in versions if is_wanted(name))
+    requests = b"".join(blob + b"\n" for _, blob in wanted)
+    answers = io.BytesIO(output(folder, "cat-file", "--batch=%(objectsize)", stdin=requests))
+    contents = []
+    for name, _ in wanted:
+        size = answers.readline().strip()
+        if not size.isdigit():
+            raise GitFailed(folder, f"a version of {name} is lost: {size.decode()}")
+        contents.append((name, answers.read(int(size) + 1)[:-1]))
+    return contents
+
+
+def is_shallow(folder: Path) -> bool:
+    """Whether a clone lacks the beginning of its history."""
+    return output(folder, "rev-parse", "--is-shallow-repository").strip() == b"true"
 
 
 def stage(folder: Path, files: Collection[str]) -> None:

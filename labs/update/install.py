@@ -1,19 +1,17 @@
 """Copy the files of a release into a repository."""
 
-import time
 from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from labs.support.exit_status import BadUsage
-from labs.support.files import copy, remove_if_empty
-from labs.support.paths import display_path
-from labs.update.originals import HandedOut, write
+from labs.support.files import remove_if_empty
+from labs.update import assignments, transaction
+from labs.update.backups import move_old_copies, save_copy
+from labs.update.originals import HandedOut, save_originals
 from labs.update.ownership import Ownership
 from labs.update.release import CHECKSUM_FILE, HARNESS_PATHS, Release, content_of, files_in, package_of
 
-REPLACED_FOLDER: Final = "runs/replaced"
-"""The folder for a student's versions of files that an update had to replace. No update deletes anything there."""
 MAX_FILES_SHOWN: Final = 12
 
 
@@ -27,7 +25,7 @@ class UpdateResult(NamedTuple):
     committed: Sequence[str] = ()
     """The unchanged packages that were not updated, because they are under git."""
     saved: Sequence[str] = ()
-    """The new copies in `REPLACED_FOLDER`."""
+    """The new copies in `backups.REPLACED_FOLDER`."""
 
     def show(self) -> None:
         """Print the names of the files."""
@@ -45,48 +43,30 @@ def print_names(title: str, names: Sequence[str]) -> None:
         print(f"  {title}: {len(names) - MAX_FILES_SHOWN} more")
 
 
-def apply(handout: Path, repository: Path) -> UpdateResult:
+def apply(handout: Path, repository: Path, can_be_undone: bool = False) -> UpdateResult:
     """Replace the files in `repository` by those of a handout, but keep the student's work. Raises `BadUsage`."""
     old, new = Release.read(repository), Release.read(handout)
     handed_out = HandedOut(repository)
     ownership = Ownership(repository, new, handed_out)
-    differing = differences(handout, repository)
-    replaced = [name for name in differing if not ownership.keeps(name)]
+    pages = assignments.own_pages(handout, repository)
+    # A merge can leave files of an old harness behind, which Python would import in place of the wheel.
+    left_behind = {name for name in handed_out.names - new.digests.keys() if name.startswith("labs/")}
+    differing = {*differences(handout, repository), *(name for name in left_behind if (repository / name).is_file())}
+    differing -= pages.names
+    replaced = sorted(name for name in differing if not ownership.keeps(name))
     edited = [name for name in replaced if ownership.is_changed(name)]
     for name in edited:
         _check_is_ours(name, old)
-    saved = [save_copy(repository, name) for name in edited]
-    install(handout, repository, replaced)
-    pages = _update_unlisted_pages(repository, old, new, handed_out)
     # Report only those of the student's files that the course has changed, too.
     skipped = {name for name in differing if old.digests.get(name) != new.digests.get(name)} - set(replaced)
     packages = {package_of(name) for name in skipped if ownership.is_code(name)}
     texts = {name for name in skipped if not ownership.is_code(name) and ownership.is_changed(name)}
-    kept = (texts - set(pages.changed)) | set(pages.kept) | (packages & ownership.begun)
-    changed = sorted({*replaced, *pages.changed}) if old.digests else []
+    kept = texts | set(pages.kept) | (packages & ownership.begun)
+    changed = sorted({*replaced, *pages.changes}) if old.digests else []
+    saved = [save_copy(repository, name) for name in edited]
+    changes = {**copies(handout, repository, replaced), **pages.changes}
+    transaction.commit(repository, changes, can_be_undone and bool(changed))
     return UpdateResult(changed, sorted(kept), sorted(packages - kept), saved)
-
-
-def _update_unlisted_pages(repository: Path, old: Release, new: Release, handed_out: HandedOut) -> UpdateResult:
-    """Update the unchanged assignments of the labs that the student has in `mine/`, but the `new` release has not.
-
-    That happens if the course gives out the solution of a lab which the student has begun.
-    """
-    offered = {package_of(name) for name in new.digests}
-    pages = {name: source for name, source in new.pages.items() if package_of(name) not in offered}
-    with_pages = {package_of(name) for name in pages if (repository / name).is_file()}
-    result = UpdateResult([], [])
-    for name, source in pages.items():
-        content = content_of(repository / name)
-        if package_of(name) not in with_pages or new.lists(source, content):
-            continue
-        is_new = content is None and source not in old.digests
-        if is_new or handed_out.has(name, content) or handed_out.has(source, content):
-            write(repository / name, (repository / source).read_bytes())
-            result.changed.append(name)
-        elif content is not None and old.digests.get(source) != new.digests[source]:
-            result.kept.append(name)
-    return result
 
 
 def _check_is_ours(name: str, old: Release) -> None:
@@ -106,30 +86,18 @@ def differences(handout: Path, repository: Path) -> list[str]:
     return sorted(changed | (files_in(repository).keys() - new.keys()))
 
 
-def install(handout: Path, repository: Path, names: Collection[str]) -> None:
-    """Make these files of `repository` equal to those of a handout, and then its list of files."""
+def copies(handout: Path, repository: Path, names: Collection[str]) -> transaction.Changes:
+    """Return the changes that make these files of `repository` equal to those of a handout, and also its list."""
     new = files_in(handout)
-    for name in names:
-        if name not in new:
-            remove(repository, name)
-        elif (repository / name).is_file():  # this keeps the permissions, which some archives lack
-            (repository / name).write_bytes((handout / name).read_bytes())
-        else:
-            copy(handout / name, repository / name)
-    copy(handout / CHECKSUM_FILE, repository / CHECKSUM_FILE)
+    changes = {name: handout / name if name in new else None for name in names}
+    if content_of(repository / CHECKSUM_FILE) != content_of(handout / CHECKSUM_FILE):
+        changes[CHECKSUM_FILE] = handout / CHECKSUM_FILE
+    return changes
 
 
-def remove(repository: Path, name: str) -> None:
-    """Delete a file, and the folders that become empty."""
-    (repository / name).unlink(missing_ok=True)
-    for parent in Path(name).parents[:-1]:
-        remove_if_empty(repository / parent)
-
-
-def save_copy(repository: Path, name: str) -> str:
-    """Copy a file into `REPLACED_FOLDER`, and return the path of the copy for a message."""
-    target = repository / REPLACED_FOLDER / time.strftime("%Y-%m-%d") / name
-    while target.exists():
-        target = target.with_name(f"{target.name}.newer")
-    copy(repository / name, target)
-    return display_path(target)
+def tidy(repository: Path) -> None:
+    """Do what a student's repository needs after each way to get a release, of which `git pull` runs no code."""
+    save_originals(repository)
+    move_old_copies(repository)
+    for folder, _, _ in (repository / "labs").walk(top_down=False):  # git leaves the bytecode of an old harness behind
+        remove_if_empty(folder, ignored={"__pycache__"})

@@ -1,15 +1,14 @@
 """The files that were handed out, as far as a repository still has them: on the disk, or in its history."""
 
-import zipfile
 from collections.abc import Iterator
-from contextlib import suppress
 from pathlib import Path
 
 from labs.support.exit_status import BadUsage
+from labs.support.paths import HANDOUT_WHEEL
 from labs.update import git
+from labs.update.backups import ORIGINALS_FOLDER, make_folder
 from labs.update.release import (
     CHECKSUM_FILE,
-    ORIGINALS_ARCHIVE,
     RELEASE_FILE,
     Release,
     content_of,
@@ -48,10 +47,20 @@ def _copies(repository: Path, release: Release, name: str) -> Iterator[bytes | N
     for other, digest in release.digests.items():  # a handout has a second copy of each skeleton, for `lab new`
         if digest == release.digests[name]:
             yield content_of(repository / other)
-    with suppress(OSError, KeyError, zipfile.BadZipFile), zipfile.ZipFile(repository / ORIGINALS_ARCHIVE) as archive:
-        yield archive.read(name)
+    yield content_of(repository / ORIGINALS_FOLDER / release.digests[name])
     for commit in git.commits(repository, name):
         yield git.content(repository, commit, name)
+
+
+def save_originals(repository: Path) -> None:
+    """Keep a copy of each untouched official file that a student might edit, so that a repair needs no git."""
+    release = Release.read(repository)
+    make_folder(repository)
+    for name, digest in release.digests.items():
+        if release.is_official(name) and name != HANDOUT_WHEEL:
+            content, copy = content_of(repository / name), repository / ORIGINALS_FOLDER / digest
+            if content is not None and release.lists(name, content) and content_of(copy) != content:
+                write(copy, content)
 
 
 def release_in(repository: Path, commit: str) -> Release:

@@ -15,8 +15,6 @@ CHECKSUM_FILE: Final = HANDOUT_CHECKSUMS
 """The list of a handout's files, in the format of `sha256sum`."""
 RELEASE_FILE: Final = "labs/release.toml"
 """The other fields of `Release`. Handouts before 0.8.0 lack this file."""
-ORIGINALS_ARCHIVE: Final = "labs/handout.originals"
-"""A zip archive of the official files outside of `labs`. It has another ending, because many let git ignore *.zip."""
 HARNESS_PATHS: Final = (
     "common", "labs", "tests", "lab", "requirements.txt", "setup.cfg", "setup.py", "pyproject.toml", "course.toml",
 )  # fmt: skip
@@ -68,8 +66,12 @@ class Release:
 
     def is_official(self, name: str) -> bool:
         """Whether a file is in `HARNESS_PATHS`, or in a solution that the course provides."""
+        return name.partition("/")[0] in HARNESS_PATHS or self.is_in_package(name)
+
+    def is_in_package(self, name: str) -> bool:
+        """Whether a file belongs to a package at the top of the handout: to `common`, or to a given solution."""
         top = name.partition("/")[0]
-        return top in HARNESS_PATHS or (top != "mine" and f"{top}/__init__.py" in self.digests)
+        return top != "mine" and f"{top}/__init__.py" in self.digests
 
     def is_student_code(self, name: str) -> bool:
         """Whether a file is a part of the student's solution, in any language."""

@@ -4,22 +4,22 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Collection, Iterable
+from collections.abc import Collection
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
 from labs.support import shell_words
 from labs.support.exit_status import EXIT_FAILED, EXIT_PASSED, BadUsage
-from labs.support.files import copy
+from labs.support.page_languages import LANGUAGES
 from labs.support.paths import display_path, root
-from labs.update import conflicts, git
-from labs.update.install import UpdateResult, apply, print_names
+from labs.update import conflicts, git, transaction
+from labs.update.assignments import rendered
+from labs.update.backups import OLD_UNDO_FOLDER, REPLACED_FOLDER, UNDO_FOLDER
+from labs.update.install import UpdateResult, apply, print_names, tidy
 from labs.update.originals import rebuild_handout
-from labs.update.release import CHECKSUM_FILE, RELEASE_FILE, Release, content_of, files_in, is_intact, version_of
+from labs.update.release import CHECKSUM_FILE, RELEASE_FILE, Release, content_of, is_intact, version_of
 
-BACKUP_FOLDER: Final = "runs/before-update"
-"""The folder with the files from before the last update. To undo the update, pass this folder to `lab update`."""
 CLONE_COMMAND: Final = ("git", "clone", "--quiet", "--config", "core.autocrlf=false")
 """Clones a handout without changing its line endings, even if it has no `.gitattributes`."""
 
@@ -34,6 +34,11 @@ def update(source: str = "", repository: Path | None = None) -> int:
     if source and os.path.isdir(source) and repository.samefile(source):
         raise BadUsage(f"{source} is this repository. Name the newer handout that your course has published")
     git.check(repository)
+    was_interrupted = transaction.finish(repository)
+    if was_interrupted:
+        _report_finished(repository)
+        if Path(source).resolve() == (repository / UNDO_FOLDER).resolve():  # that folder would now undo the undo
+            source = ""
     with TemporaryDirectory() as scratch:
         handout = _fetched(source, Path(scratch)) if source else Path(scratch)
         if not source:
@@ -45,13 +50,14 @@ def update(source: str = "", repository: Path | None = None) -> int:
             changes = _apply_after_merge(handout, repository, resolution)
         else:
             changes = _apply_with_backup(handout, repository)
+    tidy(repository)
     warn_of_outdated_assignments(repository)
     _point_to_newer_pages(repository, {*changes.kept, *resolution.resolved})
     if resolution.unresolved:
         print_names("both sides have work in", resolution.unresolved)
         print(f"Edit these files to combine the work (see git status). Then run: {git.next_command(repository)}")
         return EXIT_FAILED
-    if not changes.changed and not resolution.resolved:
+    if not (changes.changed or resolution.resolved or was_interrupted):
         if not source:
             print("Nothing needed a repair. To get a newer release, add the address of your course's handout.")
     elif git.tracked(repository) and (
@@ -74,21 +80,27 @@ def _apply_after_merge(handout: Path, repository: Path, resolution: conflicts.Re
 
 def _apply_with_backup(handout: Path, repository: Path) -> UpdateResult:
     before = version_of(repository)
-    backup = repository / BACKUP_FOLDER
-    saved = backup.with_suffix(".new")  # renamed at the end, because `handout` may be the backup
-    _save(repository, files_in(repository) | files_in(handout), saved)
-    changes = apply(handout, repository)
+    changes = apply(handout, repository, can_be_undone=True)
     changes.show()
     now = version_of(repository)
     print(f"This repository has version {now}" + ("" if now == before else f" (before: {before})"))
     if changes.changed:
-        shutil.rmtree(backup, ignore_errors=True)
-        saved.rename(backup)
-        script = os.path.join(os.path.relpath(repository), "lab")
-        print(f"To undo this: {shell_words.join([script, 'update', display_path(backup)])}")
-    else:
-        shutil.rmtree(saved, ignore_errors=True)
+        shutil.rmtree(repository / OLD_UNDO_FOLDER, ignore_errors=True)
+        _print_undo(repository)
     return changes
+
+
+def _report_finished(repository: Path) -> None:
+    print("Finished the update that was interrupted.")
+    if (repository / REPLACED_FOLDER).exists():
+        print(f"Your versions of replaced files are in {display_path(repository / REPLACED_FOLDER)}")
+    if (repository / UNDO_FOLDER).exists():
+        _print_undo(repository)
+
+
+def _print_undo(repository: Path) -> None:
+    script = os.path.join(os.path.relpath(repository), "lab")
+    print(f"To undo this: {shell_words.join([script, 'update', display_path(repository / UNDO_FOLDER)])}")
 
 
 def _point_to_newer_pages(repository: Path, names: Collection[str]) -> None:
@@ -96,7 +108,8 @@ def _point_to_newer_pages(repository: Path, names: Collection[str]) -> None:
     for official in sorted(repository.glob("tests/graded/*/start/*/*.md")):
         name = f"mine/{official.parent.name}/{official.name}"
         content = content_of(repository / name)
-        if name in names and content and content.splitlines() != official.read_bytes().splitlines():
+        current = (rendered(official, language).split() for language in LANGUAGES)
+        if name in names and content and content.split() not in current:
             print(f"{name} keeps your notes. Read the course's new text in {display_path(official)}")
 
 
@@ -115,13 +128,6 @@ def warn_of_outdated_assignments(repository: Path) -> None:
                 f"course. Save your changes, and replace it with {display_path(current)}",
                 file=sys.stderr,
             )
-
-
-def _save(repository: Path, names: Iterable[str], saved: Path) -> None:
-    shutil.rmtree(saved, ignore_errors=True)
-    for name in (*names, CHECKSUM_FILE):
-        if (repository / name).is_file():
-            copy(repository / name, saved / name)
 
 
 def _fetched(source: str, scratch: Path) -> Path:

@@ -1,6 +1,7 @@
 """The hints that the keys of `lab test --watch` show: that of the failed test, then those of its stage."""
 
 import re
+from pathlib import Path
 from typing import ClassVar, Final, NamedTuple
 
 from rich.console import Console, ConsoleOptions, RenderResult
@@ -13,8 +14,11 @@ from labs.catalogue.course_overrides import condition_facts, course_tests, left_
 from labs.course import Course, assignment_passages
 from labs.course.assignment_hints import FoldedHint, hints_of_stage
 from labs.course.assignment_pages import official_texts, own_page
+from labs.course.submission import commands
 from labs.scoring.results import HINT_PREFIX
 from labs.support.exit_status import BadUsage
+from labs.support.markdown import apply
+from labs.support.page_languages import Language, in_language
 from labs.support.paths import command
 from labs.watch.watch_plan import Stage
 
@@ -47,8 +51,9 @@ Hint = FailureHint | FoldedHint
 class WatchHints:
     """The hints of each topic, and which of them the student has seen."""
 
-    def __init__(self, course: Course) -> None:
+    def __init__(self, course: Course, submission: Path | None = None) -> None:
         self._course = course
+        self._submission = submission
         self._pages: dict[str, str] = {}
         self._seen: list[Hint] = []
         """The oldest comes first."""
@@ -64,7 +69,8 @@ class WatchHints:
             return []
         if stage.lab not in self._pages:
             try:
-                self._pages[stage.lab] = _official_page(self._course, stage.lab)
+                language = _language_of(self._course, self._submission, stage.lab)
+                self._pages[stage.lab] = in_language(_official_page(self._course, stage.lab), language)
             except BadUsage:  # a file of tests has an error, which the next run reports
                 return []
         current_name = course_tests(self._course).current_name
@@ -116,6 +122,12 @@ class WatchHints:
         return f"Stage {number}: {self._course.known[lab].stages[number - 1].title}"
 
 
+def _language_of(course: Course, submission: Path | None, name: str) -> Language:
+    """Return the language for a lab's hints. Raises `BadUsage`."""
+    command = commands(course, submission).get(course.known[name].package) if submission else None
+    return "go" if command and command.language == "go" else "python"
+
+
 def _official_page(course: Course, name: str) -> str:
     """Return a lab's own page, without the rules and tests that the course lacks. Raises `BadUsage`."""
     lab = course.known[name]
@@ -123,7 +135,7 @@ def _official_page(course: Course, name: str) -> str:
     changes = assignment_passages.without_tests(text, left_out_titles(course, [lab]))
     for rule in course.dropped_rules(lab):
         changes += assignment_passages.without_rule(text, rule)
-    return assignment_passages.apply(text, changes).replace("./lab ", f"{command()} ")
+    return apply(text, changes).replace("./lab ", f"{command()} ")
 
 
 class _WrappedTable(TableElement):

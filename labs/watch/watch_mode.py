@@ -102,7 +102,7 @@ class Watcher:
         self._run: TestProcess | None = None
         self._failure: WatchedFailure | None = None
         self._diagram: DiagramProcess | None = None
-        self._hints = WatchHints(options.course)
+        self._hints = WatchHints(options.course, options.submission)
         self._note = ""
         self._diagram_note = ""
         """What became of the key `s`. It has its own rows, so that the end of a hidden run does not replace it."""

@@ -31,13 +31,14 @@ from labs.support.exit_status import BadUsage
 from labs.support.files import EXCLUDED_PATHS, is_system_file
 from labs.support.paths import root
 from labs.support.text import printable_filename, printable_line
+from labs.update.backups import BACKUPS_FOLDER
 from labs.update.release import CHECKSUM_FILE, HARNESS_PATHS
 
 __all__ = ["StudentEntry", "find", "lines_by_team", "real_paths", "repositories"]
 
 SUBMISSION_MARKERS: Final = (CONFIG_FILE, "roles.py", CHECKSUM_FILE)
 """A folder that contains one of these files has a lab directly in it."""
-REPOSITORY_ENTRIES: Final = {*HARNESS_PATHS, "examples", "mine", "runs"}
+REPOSITORY_ENTRIES: Final = {*HARNESS_PATHS, "examples", "mine", "runs", BACKUPS_FOLDER}
 """The usual files and folders of a student's repository. Labs inside them are not the work of further students."""
 
 

@@ -1,6 +1,5 @@
 """Write a grade in GitHub Actions: the step's outputs and summary, and a `result.json` for Classroom 50."""
 
-import base64
 import json
 import math
 import os
@@ -12,13 +11,11 @@ from typing import Any, Final
 from labs.grade.ledger.grades import RETRY_OUTCOMES, Grade, points_text
 from labs.grade.output import formatting, provenance
 from labs.scoring.points import SuiteScore, by_suite
-from labs.scoring.results import Status
 from labs.support.exit_status import BadUsage
 from labs.support.text import printable_line
 
-STATUSES: Final[dict[Status, str]] = {"passed": "pass", "inconclusive": "error", "error": "error"}
 MAX_MESSAGE_LENGTH: Final = 500
-"""Longer messages are cut after this many characters, because all results must fit into one environment variable."""
+"""In the summary, longer messages are cut after this many characters."""
 IDENTITY_VARIABLES: Final = {
     "classroom": "CLASSROOM",
     "assignment": "ASSIGNMENT",
@@ -37,9 +34,8 @@ def check(environment: Mapping[str, str] = os.environ) -> None:
 
 def write(grade: Grade, environment: Mapping[str, str] = os.environ, lab: str = "") -> None:
     """Write the outputs and the summary of this step. Under Classroom 50, also write `./result.json`."""
-    encoded = base64.b64encode(json.dumps(results(grade)).encode()).decode()
     with Path(environment["GITHUB_OUTPUT"]).open("a") as output:
-        output.write(f"result={encoded}\npoints={grade.total:g}\nmax_points={grade.max_points}\n")
+        output.write(f"points={grade.total:g}\nmax_points={grade.max_points}\n")
     if "GITHUB_STEP_SUMMARY" in environment:
         with Path(environment["GITHUB_STEP_SUMMARY"]).open("a") as output:
             output.write(summary(grade, lab))
@@ -72,33 +68,6 @@ def _classroom50_row(score: SuiteScore) -> dict[str, Any]:
         "passed": score.points == score.max_points,
         "score": math.ceil(score.points),
         "max-score": math.ceil(score.max_points),
-    }
-
-
-def results(grade: Grade) -> dict[str, Any]:
-    """Return the results for the action autograding-grading-reporter, which workflows of earlier handouts use.
-
-    The action adds up the tests itself. So a failed essential test gets a negative score: the points that it costs.
-    """
-    limited = [score for score in by_suite(grade.tests) if score.failed_essential]
-    lost = {score.failed_essential[0].id: score.earned - score.points for score in limited}
-    return {
-        "version": 1,
-        "status": "pass" if grade.total == grade.max_points else "fail",
-        "max_score": grade.max_points,
-        "tests": [
-            {
-                "name": f"{test.suite}: {test.title}",
-                "status": STATUSES.get(test.status, "fail"),
-                "score": test.points - lost.get(test.id, 0),
-                "message": test.message[:MAX_MESSAGE_LENGTH],
-                "test_code": test.replay,
-                "filename": "",
-                "line_no": 0,
-                "duration": test.seconds,
-            }
-            for test in grade.tests
-        ],
     }
 
 

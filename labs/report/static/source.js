@@ -1,15 +1,15 @@
-/** The user's source files, with the lines that ran. As in a diff, long stretches of other lines are folded. */
+/** The user's source files, with the lines that ran. As in a diff, stretches of other lines are left out. */
 
 import {el} from "./dom.js";
 
 /** This many lines stay visible around each line that ran. */
 const CONTEXT = 2;
-/** A shorter stretch is not folded, because it often is the branch that was not taken. */
-const SHORTEST_FOLD = 5;
+/** A shorter stretch is shown, because it often is the branch that was not taken. A report has no other lines (see inside_record.py). */
+const SHORTEST_GAP = 5;
 
 /**
  * Returns an element for each file in `places`, which has `[file, line]` in the order in which the lines first ran.
- * The lines in `meanwhile` get another mark, so that they do not look skipped. They unfold nothing.
+ * The lines in `meanwhile` get another mark, so that they do not look skipped. They add no lines.
  */
 export function sources(files, places, meanwhile) {
   const linesIn = (all, file) => new Set(all.filter(([each]) => each === file).map(([, line]) => line));
@@ -41,8 +41,6 @@ function lineElement(number, text, look) {
 }
 
 function folded(numbers, row) {
-  if (numbers.length < SHORTEST_FOLD) return numbers.map(row);
-  const fold = el("button", {type: "button", class: "fold", onclick: () => fold.replaceWith(...numbers.map(row))},
-    `⋯ lines ${numbers[0]} to ${numbers.at(-1)}`);
-  return [fold];
+  if (numbers.length < SHORTEST_GAP) return numbers.map(row);
+  return [el("div", {class: "fold"}, `⋯ lines ${numbers[0]} to ${numbers.at(-1)}`)];
 }
