@@ -1,10 +1,13 @@
 """Helpers that run the `lab` command, and create submissions with a mistake from a lab's tables."""
 
 import atexit
+import hashlib
 import json
 import os
+import shutil
 import subprocess
 import sys
+from contextlib import suppress
 from functools import cache
 from pathlib import Path
 from subprocess import PIPE
@@ -13,6 +16,7 @@ from typing import Final
 
 from labs.course import read_course
 from labs.course.mistakes import load_all, plant
+from labs.support.paths import HANDOUT_VARIABLE, HANDOUT_WHEEL
 
 ROOT: Final = Path(__file__).parents[1]
 LAB: Final = (sys.executable, "-m", "labs")
@@ -36,11 +40,29 @@ def python(*words: object, folder: Path = ROOT, typed: str = "", **environment: 
     return subprocess.run(command, cwd=folder, env=env, input=typed, capture_output=True, text=True, timeout=LIMIT)
 
 
+def environment_of(project: Path) -> dict[str, str]:
+    """Return the variables with which this Python runs the harness of a checkout, a handout or an unpacked wheel."""
+    project = project.resolve()
+    if not (project / HANDOUT_WHEEL).is_file():
+        return {"PYTHONPATH": str(project), "LAB_COURSE": ""}
+    module_path = f"{project}{os.pathsep}{_unpacked(project / HANDOUT_WHEEL)}"
+    return {"PYTHONPATH": module_path, "LAB_COURSE": "", HANDOUT_VARIABLE: str(project)}
+
+
+def _unpacked(wheel: Path) -> Path:
+    """Return a folder with the content of a wheel. All tests share it, so its modules are compiled only once."""
+    folder = ROOT / "build/wheels" / hashlib.sha256(wheel.read_bytes()).hexdigest()[:16]
+    if not folder.exists():
+        folder.parent.mkdir(parents=True, exist_ok=True)
+        with TemporaryDirectory(dir=folder.parent) as scratch, suppress(OSError):  # another worker may be quicker
+            shutil.unpack_archive(wheel, Path(scratch, "wheel"), "zip")
+            Path(scratch, "wheel").rename(folder)
+    return folder
+
+
 def lab_of(project: Path, *words: object, folder: Path | None = None) -> Done:
     """Run the `lab` command of a handout or an unpacked wheel, by default in its own folder."""
-    return python(
-        "-P", "-m", "labs", *words, folder=folder or project, PYTHONPATH=str(project.resolve()), LAB_COURSE=""
-    )
+    return python("-P", "-m", "labs", *words, folder=folder or project, **environment_of(project))
 
 
 def lab(*words: object, folder: Path = ROOT, typed: str = "", status: int | None = None, **environment: str) -> Done:
@@ -72,7 +94,7 @@ def forked(
 @cache
 def _preloaded(project: Path) -> subprocess.Popen[str]:
     command = [sys.executable, "-P", ROOT / "tests/preloaded.py"]
-    environment = _ENVIRONMENT | {"PYTHONPATH": str(project)}
+    environment = _ENVIRONMENT | environment_of(project)
     parent = subprocess.Popen(command, cwd=project, env=environment, stdin=PIPE, stdout=PIPE, text=True)
     atexit.register(parent.communicate)
     return parent

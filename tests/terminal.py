@@ -8,7 +8,7 @@ import sys
 import time
 from contextlib import suppress
 
-from tests.commands import LIMIT
+from tests.commands import LIMIT, environment_of
 
 COLUMNS, ROWS = 80, 24
 
@@ -17,7 +17,7 @@ def last_screen(project, *words):
     """Run the `lab` command of a project, and return the rows that stay visible above the prompt."""
     ours, theirs = pty.openpty()
     size = {"COLUMNS": str(COLUMNS), "LINES": str(ROWS)}
-    environment = os.environ | size | {"PYTHONPATH": str(project), "LAB_COURSE": "", "TERM": "xterm"}
+    environment = os.environ | size | environment_of(project) | {"TERM": "xterm"}
     command = [sys.executable, "-P", "-m", "labs", *words]
     output = b""
     with subprocess.Popen(command, cwd=project, env=environment, stdin=subprocess.DEVNULL, stdout=theirs):

@@ -1,6 +1,7 @@
 """Changes of an assignment's text."""
 
-from labs.course.assignment_passages import Replacement, apply, find, without_rule, without_tests
+from labs.course.assignment_passages import find, without_rule, without_tests
+from labs.support.markdown import Replacement, apply
 
 RULES = """Rules:
 

@@ -22,7 +22,7 @@ from labs.handout import handout
 from labs.handout.new_lab import new_lab
 from labs.support.run_pruning import RECORDS_FOLDER
 from tests import programs
-from tests.commands import ROOT, forked, planted
+from tests.commands import ROOT, environment_of, forked, planted
 from tests.docs.shells import CODE
 from tests.docs.transcripts import SAVED_FILE
 from tests.update.repositories import commit
@@ -83,7 +83,7 @@ def completed(line):
 
 def run(project, line):
     """Run a command. Return "" if it works, or else its output."""
-    environment = {"PYTHONPATH": str(project), "NO_COLOR": "1", "COLUMNS": "200", "LAB_COURSE": "", "BROWSER": "true"}
+    environment = environment_of(project) | {"NO_COLOR": "1", "COLUMNS": "200", "BROWSER": "true"}
     environment |= {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
     if "go clean" in line:  # the usual cache belongs to the user, and other tests are building with it
         environment["GOCACHE"] = str(project / "go-cache")

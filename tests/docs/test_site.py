@@ -31,20 +31,33 @@ def test_the_site_is_built_and_can_be_searched_offline(tmp_path, page):
 
 
 @pytest.mark.parametrize(
-    ("text", "other_page", "is_built"),
+    ("text", "is_built"),
     [
-        pytest.param("[here](README.md#the-manual)", False, True, id="a good link"),
-        pytest.param("[here](gone.md)", False, False, id="a missing page"),
-        pytest.param("[here](README.md#gone)", False, False, id="a missing heading"),
-        pytest.param("![here](gone.png)", False, False, id="a missing picture"),
-        pytest.param("", True, False, id="a page that is not listed"),
+        pytest.param("[here](README.md#the-manual)", True, id="a good link"),
+        pytest.param("[here](gone.md)", False, id="a missing page"),
+        pytest.param("[here](README.md#gone)", False, id="a missing heading"),
+        pytest.param("![here](gone.png)", False, id="a missing picture"),
     ],
 )
-def test_a_broken_link_fails_the_build(tmp_path, text, other_page, is_built):
-    (tmp_path / "docs").mkdir()
-    (tmp_path / "README.md").write_text("# A project\n")
-    (tmp_path / "docs/README.md").write_text("# The manual\n\n## Guides\n\n- [A guide](guide.md)\n")
-    (tmp_path / "docs/guide.md").write_text(f"# A guide\n\n{text}\n")
-    if other_page:
-        (tmp_path / "docs/other.md").write_text("# Another guide\n")
+def test_a_broken_link_fails_the_build(tmp_path, text, is_built):
+    write_project(tmp_path, text)
     assert build_site(tmp_path, tmp_path / "build") == is_built
+
+
+def write_project(folder, guide):
+    (folder / "docs").mkdir()
+    (folder / "README.md").write_text("# A project\n")
+    (folder / "docs/README.md").write_text("# The manual\n\n## Guides\n\n- [A guide](guide.md)\n- [A lab](../lab.md)\n")
+    (folder / "docs/guide.md").write_text(f"# A guide\n\n{guide}\n")
+    (folder / "lab.md").write_text("# A lab\n\n<details>\n<summary>Hint 1</summary>\n\nsecret\n\n</details>\n")
+
+
+def test_the_site_has_only_listed_pages_and_the_hints_of_the_course(tmp_path, monkeypatch):
+    write_project(tmp_path, "[Our answers](answers.md), and [our code](solution.py)")
+    for name in ("answers.md", "solution.py"):
+        (tmp_path / "docs" / name).write_text("# secret\n")
+    (tmp_path / "course.toml").write_text("hints = false\n")
+    monkeypatch.setenv("LAB_COURSE", str(tmp_path / "course.toml"))
+    assert build_site(tmp_path, tmp_path / "build")
+    assert "Our answers, and our code" in (tmp_path / "build/docs/guide.html").read_text()
+    assert not [file for file in tmp_path.glob("build/**/*.*") if file.is_file() and b"secret" in file.read_bytes()]

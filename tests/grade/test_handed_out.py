@@ -1,6 +1,5 @@
 """Test the autograder for Gradescope and the workflow for GitHub Actions, in folders like those on their machines."""
 
-import base64
 import json
 import os
 import subprocess
@@ -14,7 +13,7 @@ import pytest
 from labs.course import inherited_course
 from labs.handout import autograders
 from labs.support.exit_status import BadUsage
-from tests.commands import LIMIT, ROOT, lab
+from tests.commands import LIMIT, ROOT, environment_of, lab
 from tests.grade.classes import check_gradescope, right, wrong
 
 TWO_TESTS = ("viewservice::test_first_primary", "viewservice::Viewserver waits for primary to ack view")
@@ -46,11 +45,12 @@ def add_venv(project: Path) -> None:
     """Add an imitation of a `.venv`, which the `lab` script accepts. A real one would take minutes."""
     command = project / ".venv" / "bin" / "lab"
     command.parent.mkdir(parents=True)
-    command.write_text(f'#!/bin/sh\nPYTHONPATH={project} exec {sys.executable} -m labs "$@"\n')
+    variables = " ".join(f"{name}={value}" for name, value in environment_of(project).items())
+    command.write_text(f'#!/bin/sh\n{variables} exec {sys.executable} -m labs "$@"\n')
     command.chmod(0o755)
-    sums = "cat requirements*.txt setup.cfg pyproject.toml | cksum"
+    sums = "cat requirements*.txt labs/harness.whl | cksum"
     made_of = subprocess.run(["sh", "-c", sums], cwd=project, capture_output=True, text=True, check=True).stdout.strip()
-    (project / ".venv" / "stamp").write_text(f"{project.resolve()} {made_of}")
+    (project / ".venv" / "stamp").write_text(f"{project.resolve()} {made_of} wheel")
 
 
 def graded(autograder: Path) -> tuple[int, dict[str, object]]:
@@ -157,9 +157,6 @@ def test_a_step_of_the_workflow_reports_the_points(tmp_path: Path) -> None:
     lab(*words, GITHUB_OUTPUT=str(output), GITHUB_STEP_SUMMARY=str(summary), status=0)
     outputs = dict(line.split("=", 1) for line in output.read_text().splitlines())
     assert (outputs["points"], outputs["max_points"]) == ("2", "4")
-    found = json.loads(base64.b64decode(outputs["result"]))
-    assert (found["version"], found["status"], found["max_score"]) == (1, "fail", 4)
-    assert [(test["status"], test["score"]) for test in found["tests"]] == [("pass", 2), ("fail", 0)]
     assert "## 2 of 4 points" in summary.read_text()
     assert "| ✗ | viewservice: Viewserver waits for primary to ack view | 0/2 |" in summary.read_text()
 
@@ -170,4 +167,4 @@ def test_a_correct_submission_passes(tmp_path: Path) -> None:
     output = tmp_path / "output"
     words = ["grade", tmp_path / "repository", "--out", tmp_path / "out", "--github", "-k", "first_primary"]
     assert lab(*words, GITHUB_OUTPUT=str(output)).returncode == 0
-    assert json.loads(base64.b64decode(output.read_text().splitlines()[0].partition("=")[2]))["status"] == "pass"
+    assert output.read_text() == "points=2\nmax_points=2\n"

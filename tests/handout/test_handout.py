@@ -1,7 +1,6 @@
-"""Check that the handout contains everything that students need, and no part of the solution."""
+"""Check that the handout contains everything that students need. `test_no_solution_leaves.py` checks the rest."""
 
 import ast
-import configparser
 import os
 import re
 import shutil
@@ -16,19 +15,19 @@ import msgspec
 import pytest
 
 from labs import cli, starter
+from labs.cli.root_command import HELP_SECTIONS
 from labs.course import inherited_course
 from labs.course.version_hash import version
 from labs.handout import handout
-from labs.handout.autograders import gradescope
 from labs.handout.guides import for_handout
 from labs.support.exit_status import BadUsage
 from tests.commands import ROOT, lab_of
 
 PACKAGES: Final = {lab.name: lab.package for lab in inherited_course().main_labs}
-COMMANDS: Final = {name: command for name, command in cli.lab.commands.items() if name not in cli.STAFF_COMMANDS}
+COMMANDS: Final = {
+    name: cli.lab.commands[name] for name in (*HELP_SECTIONS["Every day"], *HELP_SECTIONS["To find a mistake"])
+}
 """The commands that students can use."""
-GIVEN: Final = (("paxos", "server.py"), ("paxosrsm", "server.py"))
-"""Files of lab 2 that students get. In other folders, files with these names are part of the solution."""
 LINK: Final = re.compile(r"\]\(([^)]+)\)")
 FILE_NAME: Final = re.compile(r"(?<![\w/.-])(?:common|docs|examples|labs|lab\d_\w+|mine|tests)/[\w./-]*")
 COMMAND_LINE: Final = re.compile(r"(?:\./lab|^ *lab|`lab) ([a-z]+)([^`#\n]*)", re.MULTILINE)
@@ -37,7 +36,6 @@ Function = ast.FunctionDef | ast.AsyncFunctionDef
 
 SKELETONS: Final = sorted(ROOT.glob("tests/graded/*/start/**/*.py"))
 TUTORIAL: Final = ROOT / "examples/counter"
-TEXTBOOK: Final = ROOT / "examples/lab2-textbook"
 
 
 def reference_of(skeleton):
@@ -111,8 +109,7 @@ def repository(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-def test_a_repository_contains_no_file_of_the_solution(repository: Path) -> None:
-    check_no_solution(repository)
+def test_a_repository_contains_no_folder_for_staff(repository: Path) -> None:
     for name in (
         "tests/graded/lab1/mistakes",
         "tests/lab1_pbservice",
@@ -130,12 +127,11 @@ def test_a_package_for_pip_can_be_built_from_a_repository(repository: Path, tmp_
     source = shutil.copytree(repository, tmp_path / "course", ignore=shutil.ignore_patterns("__pycache__", "runs"))
     before = sorted(os.listdir(source))
     pip = [sys.executable, "-m", "pip", "--disable-pip-version-check", "-q"]
-    subprocess.run([*pip, "wheel", "--no-deps", "--no-build-isolation", source, "-w", tmp_path], check=True)
+    subprocess.run([*pip, "wheel", "--no-deps", source, "-w", tmp_path], check=True)
     assert sorted(os.listdir(source)) == before, "an old build would get into the next package"
     (wheel,) = tmp_path.glob(f"*+{version(inherited_course())}-*.whl")
     installed = tmp_path / "installed"
     shutil.unpack_archive(wheel, installed, "zip")
-    check_no_solution(installed)
     assert "lab test lab1" in lab_of(installed, "new", "lab1", "mine").stdout
     for name in ("README.md", "pictures/views.svg", "roles.py"):
         assert (installed / "mine/lab1_pbservice" / name).is_file()
@@ -146,7 +142,7 @@ def test_a_package_for_pip_can_be_built_from_a_repository(repository: Path, tmp_
 @pytest.mark.slow
 def test_lab_3_can_use_a_lab_2_without_source_code(tmp_path: Path) -> None:
     handout(inherited_course(), tmp_path / "course", ["lab2"], compiled=True)
-    check_no_solution(tmp_path / "course")
+    assert not (tmp_path / "course/lab2_kvpaxos/paxos/core.py").exists()
     assert (tmp_path / "course/labs/python-version").read_text() == "{}.{}\n".format(*sys.version_info)
     shutil.copytree(ROOT / "lab3_shardkv", tmp_path / "mine/lab3_shardkv")
     words = ("test", "shardkv", "-k", "test_basic", "--submission", str(tmp_path / "mine"))
@@ -154,44 +150,14 @@ def test_lab_3_can_use_a_lab_2_without_source_code(tmp_path: Path) -> None:
     assert ran.returncode == 0, ran.stdout + ran.stderr
 
 
-def check_no_solution(folder: Path) -> None:
-    """Check that no file in the folder belongs to a reference solution or to the textbook solution."""
-    check_no_textbook(folder)
-    names = ("core.py", "machine.py", "server.py", "clerk.py", "rsm.py", "paxos.py", "messages.py")
-    files = (file for package in PACKAGES.values() for file in (ROOT / package).rglob("*.py") if file.name in names)
-    secret = {file.read_bytes() for file in files if file.parts[-2:] not in GIVEN}
-    assert len(secret) > 20
-    assert not [file for file in folder.rglob("*.py") if file.read_bytes() in secret]
-
-
-def check_no_textbook(folder: Path) -> None:
-    """Check that the folder has no file of the textbook solution, except those that students get anyway."""
-    files = (file for file in TEXTBOOK.glob("*/*/[!_]*.py") if file.parts[-2:] not in GIVEN)
-    secret = {file.read_bytes() for file in files}
-    assert len(secret) > 5
-    assert not [file for file in folder.rglob("*.py") if file.read_bytes() in secret]
-    assert not list(folder.rglob("*textbook*"))
-
-
-@pytest.mark.slow
-def test_the_textbook_solution_is_not_handed_out_with_the_reference(tmp_path: Path) -> None:
-    handout(inherited_course(), tmp_path / "course", ["lab2"])
-    shutil.unpack_archive(
-        gradescope(inherited_course(), tmp_path, ["lab2", "lab3"], None, ["lab2"]), tmp_path / "autograder"
-    )
-    check_no_textbook(tmp_path)
-
-
 @pytest.mark.slow
 def test_a_repository_contains_no_commands_for_staff(repository: Path) -> None:
-    here, there = ({file.parent.name for file in root.glob("labs/*/__init__.py")} for root in (ROOT, repository))
-    assert there == here - {"benchmark", "dev_commands", "grade", "handout", "mistakes"}
     shown = lab_of(repository, "--help")
     assert re.findall(r"^  ([a-z]+)  ", shown.stdout, re.MULTILINE) == [
         *("test", "show", "new", "pack", "update"),
         *("debug", "trace", "shrink", "replay", "up", "linearizable", "doctor"),
     ]
-    assert "No such command 'grade'" in lab_of(repository, "grade").stderr
+    assert "No such command 'handout'" in lab_of(repository, "handout").stderr
 
 
 def test_a_repository_has_the_guides_for_students_with_their_commands(repository: Path) -> None:
@@ -274,16 +240,6 @@ def options_of(command: click.Command) -> Iterator[str]:
     """Yield the names of a command's options."""
     for parameter in command.params:
         yield from (*parameter.opts, *parameter.secondary_opts)
-
-
-def test_pip_finds_every_package_of_a_repository(repository: Path) -> None:
-    config = configparser.ConfigParser()
-    config.read(repository / "setup.cfg")
-    moved = dict(line.split(" = ") for line in config["options"]["package_dir"].split("\n") if line)
-    for package in config["options"]["packages"].split():
-        for name, folder in moved.items():
-            package = package.replace(name, folder)
-        assert (repository / package.replace(".", "/")).is_dir(), package
 
 
 @pytest.mark.parametrize(

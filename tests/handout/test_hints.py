@@ -1,6 +1,5 @@
 """`hints = false`: students get no hints, until staff release them."""
 
-import zipfile
 from pathlib import Path
 
 import pytest
@@ -14,7 +13,6 @@ from labs.handout import handout
 from labs.handout.new_lab import new_lab
 from labs.support.exit_status import BadUsage
 from labs.support.files import all_files
-from labs.update.release import ORIGINALS_ARCHIVE
 from labs.watch.watch_hints import Topic, WatchHints
 from labs.watch.watch_plan import Stage
 from tests.commands import lab
@@ -140,9 +138,7 @@ def test_no_copy_in_a_handout_has_a_hint_and_the_grader_sees_no_difference():
     without, usual = course_with(OFF + given), course_with(given, "usual.toml")
     out = Path("out")
     handout(without, out)
-    with zipfile.ZipFile(out / ORIGINALS_ARCHIVE) as archive:
-        archive.extractall(out / "originals")
-    assert len(list(out.rglob("NOTES.md"))) == 3
+    assert len(list(out.rglob("NOTES.md"))) == 2
     assert not [page for page in out.rglob("*.md") if "secret" in page.read_text() and "docs" not in page.parts]
     assert not list(out.rglob("secret.svg"))
 

@@ -10,9 +10,9 @@ from labs import starter
 from labs.course import inherited_course
 from labs.handout import handout
 from labs.handout.guides import for_handout
+from labs.update.backups import UNDO_FOLDER
 from labs.update.release import write_checksums
-from labs.update.update_command import BACKUP_FOLDER
-from tests.commands import ROOT, python
+from tests.commands import ROOT, environment_of, python
 from tests.lab2_kvpaxos.skeleton import skeleton_example
 
 pytestmark = pytest.mark.slow
@@ -39,13 +39,13 @@ def repository(published, tmp_path):
 
 
 def run(repository, *words, status=0):
-    done = python("-m", *words, folder=repository)
+    done = python("-m", *words, folder=repository, **environment_of(repository))
     assert done.returncode == status, done.stdout + done.stderr
     return done.stdout
 
 
 def test_pytest_finds_each_test_once_with_the_editors_arguments(repository):
-    shutil.copytree(repository / "tests", repository / BACKUP_FOLDER / "tests")
+    shutil.copytree(repository / "tests", repository / UNDO_FOLDER / "tests")
     (repository / "mine/lab2_kvpaxos/only_mine.py").touch()
     (repository / "tests/test_own.py").write_text("import lab2_kvpaxos.only_mine")
     arguments = json.loads((repository / ".vscode/settings.json").read_text())["python.testing.pytestArgs"]

@@ -17,6 +17,7 @@ SETUP_FILES = (
         "labs/support/shell_words.py",
     ),
     *("labs/support/exit_status.py", "labs/support/index_settings.py", "labs/support/installer.py"),
+    *("labs/support/files.py", "labs/support/wheels.py", "labs/update/release.py"),
 )
 BACKEND = """
 import shutil
@@ -61,7 +62,7 @@ class SmallCheckout:
         self.wheels, self.index = folder / "wheels", folder / "index"
         self.variables = {"PATH": str(self.tools), "HOME": str(self.home), "XDG_CONFIG_DIRS": str(folder / "xdg")}
         self.variables["PIP_CONFIG_FILE"] = os.devnull  # this machine may have an index in /etc/pip.conf
-        for each in (self.root / "labs/support", self.tools, self.home):
+        for each in (self.root / "labs/support", self.root / "labs/update", self.tools, self.home):
             each.mkdir(parents=True)
         for tool in ("sh", "cat", "cksum", "dirname", "readlink"):
             (self.tools / tool).symlink_to(shutil.which(tool))

@@ -8,6 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 from labs import cli
+from labs.cli.root_command import HELP_SECTIONS
 from labs.support.paths import HARNESS_FOLDER
 
 
@@ -40,7 +41,7 @@ def test_the_options_for_a_course_are_shown_once_and_work_after_a_command():
 
 PRIVATE_WORD = re.compile(r"(?<![\w./-])([Ss]weep|[Ee]pisode|[Ss]torm|[Rr]ole|[Ss]implest)s?(?![\w/]|\.\w)")
 """Matches a term of this project, unless it is part of something to type, such as `--episode` or `roles.py`."""
-STUDENT_COMMANDS = sorted(set(cli.lab.commands) - set(cli.STAFF_COMMANDS))
+STUDENT_COMMANDS = [*HELP_SECTIONS["Every day"], *HELP_SECTIONS["To find a mistake"]]
 STUDENT_PACKAGES = """archives building catalogue cluster course debugger go grade linearizability live machine
 presubmit processes report runner scoring screen simulation starter story update watch"""
 FOR_AUTHORS = ("has a player, so it needs points=0",)

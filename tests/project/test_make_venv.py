@@ -233,7 +233,6 @@ def test_an_update_is_advised_only_if_a_file_of_the_course_has_changed(with_uv):
     requirements = with_uv.root / "requirements.txt"
     write(requirements, "missing==1\n")
     write_checksums(with_uv.root)
-    write(with_uv.root / "labs/release.toml", "")
     assert "lab update" not in with_uv.start(LAB_PYTHON=sys.executable).stderr
     write(requirements, "mistyped==1\n")
     last_line = with_uv.start(LAB_PYTHON=sys.executable, cwd=with_uv.root).stderr.splitlines()[-1]

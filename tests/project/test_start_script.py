@@ -28,6 +28,13 @@ def add_python(checkout, name, version_is_new, has_venv):
     )
 
 
+def make_handout(checkout):
+    for tool in ("grep", "head", "sed"):
+        (checkout.tools / tool).symlink_to(shutil.which(tool))
+    (checkout.root / "labs/release.toml").touch()
+    (checkout.root / "labs/harness.whl").write_text("PK")
+
+
 def test_no_module_is_imported_from_the_current_folder(checkout, tmp_path):
     """It may be a folder of submissions, and a student can choose the name of one."""
     (checkout.tools / "python3").symlink_to(Path(sys.executable).resolve())
@@ -66,7 +73,7 @@ def test_with_uv_a_python_needs_no_pip(checkout):
 
 def test_an_update_of_a_handout_needs_no_pip(checkout):
     add_python(checkout, "python3", version_is_new=True, has_venv=False)
-    (checkout.root / "labs/release.toml").touch()
+    make_handout(checkout)
     assert checkout.start("update").stdout == "python3 sets up\n"
 
 
@@ -108,7 +115,7 @@ def test_the_python_of_a_mac_without_developer_tools_is_skipped(checkout):
 
 def test_the_path_of_the_checkout_comes_from_the_system_and_not_from_the_shell(checkout):
     """On macOS, only the program `pwd` knows the true spelling."""
-    checkout.add_script("python3", 'case $2 in *make_venv.py) echo "$3"; exit 7;; esac')
+    checkout.add_script("python3", 'case $4 in labs.make_venv) echo "$5"; exit 7;; esac')
     true_spelling = checkout.root.with_name("true spelling")
     true_spelling.symlink_to(checkout.root)
     checkout.add_script("pwd", f"echo '{true_spelling}'")
@@ -120,10 +127,8 @@ def test_the_path_of_the_checkout_comes_from_the_system_and_not_from_the_shell(c
 
 @pytest.fixture
 def conflicted(checkout):
-    for tool in ("grep", "mktemp", "rm", "sed"):
-        (checkout.tools / tool).symlink_to(shutil.which(tool))
     add_python(checkout, "python3", version_is_new=True, has_venv=True)
-    (checkout.root / "labs/release.toml").touch()
+    make_handout(checkout)
     (checkout.root / "setup.cfg").write_text("<<<<<<< HEAD\n")
     return checkout
 
@@ -134,15 +139,13 @@ def test_the_command_for_the_repair_can_be_pasted(conflicted, tmp_path):
     assert shlex.split(conflicted.start(script=script).stderr.partition("run: ")[2]) == [str(script), "update"]
 
 
-@pytest.mark.parametrize("top", [".", ".."])
-@pytest.mark.parametrize("failing", ["rev-list", "archive", "-xf"])
-def test_an_update_stops_with_the_message_of_git_or_tar(conflicted, top, failing):
-    (conflicted.root / top / ".git").mkdir()
-    for tool in ("git", "tar"):
-        conflicted.add_script(tool, f'case "$*" in *" {failing} "* | "{failing} "*) echo no >&2; exit 1;; esac; echo 1')
-    done = conflicted.start("update")
-    assert (done.returncode, done.stdout) == (2, "")
-    assert done.stderr.startswith("no\nlab: cannot read the course's files from git")
+@pytest.mark.parametrize("content", [None, "version https://git-lfs.github.com/spec/v1"])
+def test_a_lost_wheel_is_reported_in_one_line(conflicted, content):
+    (wheel := conflicted.root / "labs/harness.whl").unlink()
+    if content:
+        wheel.write_text(content)
+    (line,) = conflicted.start("update").stderr.splitlines()
+    assert "labs/harness.whl is missing or damaged" in line
 
 
 def test_an_update_outside_of_a_repository_needs_no_git(conflicted):

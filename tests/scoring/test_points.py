@@ -101,7 +101,6 @@ def test_the_page_of_a_student_has_the_rules_and_the_hint_unless_the_test_is_hid
 
 def test_services_that_add_up_the_tests_themselves_get_the_limited_points():
     grade = grade_with("a", "failed")
-    assert sum(test["score"] for test in github_actions.results(grade)["tests"]) == 25
     result = github_actions.classroom50(grade, dict.fromkeys(github_actions.IDENTITY_VARIABLES.values(), ""))
     assert [(row["score"], row["max-score"]) for row in result["tests"]] == [(5, 10), (20, 20)]
     assert (result["score"], result["max-score"]) == (25, 30)

@@ -2,7 +2,8 @@
 
 After each step, a clone is intact, or `lab` names the command that repairs it. An intact clone has all work that has
 reached it, byte for byte, and the course's files of exactly one release. To keep git quick, the handout has only the
-part of the harness that `./lab update` needs. For a longer search, set TERMS=100.
+part of the harness that `./lab update` needs. A term may begin with the releases of an earlier version, whose own code
+then runs the updates until today's has arrived. For a longer search, set TERMS=100.
 """
 
 import os
@@ -16,14 +17,18 @@ import pytest
 from labs.course import read_course
 from labs.handout import build
 from labs.handout.publishing import publish
+from labs.support import wheels
 from labs.support.files import copy_all, glob_files
+from labs.support.paths import HANDOUT_WHEEL
 from labs.update.conflicts import conflicted_files
 from labs.update.release import Release, content_of
 from tests.commands import ROOT
+from tests.releases.record import HERE as RECORDED
 from tests.update.repositories import append, commit, sh, update
 
 PACKAGES = ("lab1_pbservice", "lab2_kvpaxos", "lab3_shardkv")
 HARNESS = ("*", "labs/*.py", "labs/support/*.py", "labs/update/*.py")
+VERSIONS = ("today", "26b0977f3", "f495d74d4")
 CORRECTED = (
     *("lab", "setup.cfg", "README.md", "labs/update/install.py", "labs/support/files.py"),
     *("mine/*/README.md", "mine/*/*/server.py", "mine/*/*/clerk.py", "mine/*/roles.py"),
@@ -34,8 +39,21 @@ STEPS = 25
 
 @pytest.fixture(scope="module")
 def built(tmp_path_factory):
-    build(read_course(""), folder := tmp_path_factory.mktemp("built"))
+    """The files of a handout, for each version."""
+    folder = tmp_path_factory.mktemp("built")
+    build(read_course(""), folder / "today")
+    version, files, metadata = wheels.read(folder / "today" / HANDOUT_WHEEL)
+    needed = {name: content for name, content in files.items() if any(map(Path(name).full_match, HARNESS))}
+    wheels.write(folder / "today" / HANDOUT_WHEEL, version, needed, metadata)
+    for version in VERSIONS[1:]:
+        shutil.unpack_archive(RECORDED / version / "updater.tar.xz", folder / version, filter="data")
     return folder
+
+
+def correct_wheel(file, line):
+    version, files, metadata = wheels.read(file)
+    files["labs/update/install.py"] += line.encode()
+    wheels.write(file, version, files, metadata)
 
 
 @dataclass
@@ -49,8 +67,10 @@ class Clone:
 
 
 class Term:
-    def __init__(self, built, folder, random):
+    def __init__(self, built, folder, random, first_version):
         self.built, self.folder, self.random = built, folder, random
+        self.versions = [first_version] * random.randint(1, 3)
+        """The versions of the next releases. Today's follows."""
         self.course = folder / "course"
         self.step = 0
         self.releases = {}
@@ -67,13 +87,17 @@ class Term:
         """Publish other labs, with new corrections in place of the last ones, and perhaps a solution of lab 2."""
         fresh = self.folder / f"fresh{self.step}"
         labs = PACKAGES[self.random.choice([0, 0, 1]) if self.releases else 0 : len(self.releases) + 1]
-        copy_all(glob_files(self.built, [*HARNESS, *(f"mine/{lab}/**/*" for lab in labs)]), fresh)
-        copy_all({Path(name): self.built / name for name in (".gitignore", ".gitattributes")}, fresh)
+        built = self.built / (self.versions.pop() if self.versions else "today")
+        copy_all(glob_files(built, [*HARNESS, HANDOUT_WHEEL, *(f"mine/{lab}/**/*" for lab in labs)]), fresh)
+        hidden = [*built.glob(".git*"), *built.glob("labs/.git*")]
+        copy_all({file.relative_to(built): file for file in hidden}, fresh)
         if PACKAGES[2] in labs and self.random.random() < 0.7:
             (fresh / "mine/lab2_kvpaxos").rename(fresh / "lab2_kvpaxos")
             copy_all(glob_files(ROOT, ["lab2_kvpaxos/paxos/*.py"]), fresh)
         for file in glob_files(fresh, self.random.sample(CORRECTED, 4)).values():
             append(file, f"# correction {self.step}\n")
+        if (fresh / HANDOUT_WHEEL).exists() and self.random.random() < 0.5:
+            correct_wheel(fresh / HANDOUT_WHEEL, f"# correction {self.step}\n")
         publish(read_course(""), fresh, self.course, {})
         commit(self.course)
         published = Release.read(self.course)
@@ -170,7 +194,7 @@ class Term:
 @pytest.mark.parametrize("seed", range(int(os.environ.get("TERMS", 3))))
 def test_no_step_of_a_term_harms_the_work(built, tmp_path, seed):
     random = Random(seed)
-    term = Term(built, tmp_path, random)
+    term = Term(built, tmp_path, random, VERSIONS[seed % len(VERSIONS)])
     weights = {term.release: 4, term.update: 4, term.pull: 3, term.merge: 4}
     weights |= {term.edit: 3, term.write_report: 2, term.begin_lab_3: 1, term.switch_lab_2: 2, term.lose_given_file: 1}
     for action in random.choices(list(weights), list(weights.values()), k=STEPS):

@@ -240,5 +240,5 @@ def test_tools_look_only_at_the_students_files(student):
     assert all(name.startswith(f"{student}/mine/") for name in linted)
     not_searched = set(sh(student, "git ls-files --cached --ignored --exclude-from=.ignore").split())
     folded = set(sh(student, "git ls-files ':(attr:linguist-generated)'").split())
-    assert {"labs/testing.py", RSM.replace("mine", "tests/graded/lab2/start")} <= not_searched <= folded
+    assert {RSM.replace("mine", "tests/graded/lab2/start")} <= not_searched <= folded
     assert not [name for name in folded if name.startswith(("mine/", "common/", "tests/graded/lab2/test_"))]

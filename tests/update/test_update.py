@@ -13,9 +13,9 @@ from labs.course.version_hash import version
 from labs.grade.intake import find_submissions
 from labs.handout import handout
 from labs.support.exit_status import BadUsage
+from labs.update.backups import UNDO_FOLDER
 from labs.update.install import apply
 from labs.update.release import write_checksums
-from labs.update.update_command import BACKUP_FOLDER
 from tests.commands import lab_of
 
 OWN: Final = "mine/lab1_pbservice/viewservice/server.py"
@@ -63,7 +63,7 @@ def contents(folder: Path) -> dict[str, bytes]:
     return {
         name: file.read_bytes()
         for file in files
-        if not (name := str(file.relative_to(folder))).startswith("runs/") and "__pycache__" not in name
+        if not (name := str(file.relative_to(folder))).startswith(("runs/", ".backups/")) and "__pycache__" not in name
     }
 
 
@@ -95,7 +95,7 @@ def test_an_update_changes_the_handout_but_not_the_students_code(
     assert (repository / "lab").stat().st_mode & 0o100
 
     assert "To undo this" not in lab_of(repository, "update", source).stdout  # a second update has nothing to do
-    undone = lab_of(repository, "update", BACKUP_FOLDER)
+    undone = lab_of(repository, "update", UNDO_FOLDER)
     assert undone.returncode == 0, undone.stderr
     assert contents(repository) == before
 
@@ -214,7 +214,10 @@ def test_each_edit_of_an_official_file_is_saved(repository, first):
     for text in ("my test", "my second test"):
         (repository / TEST).write_text(text)
         apply(first, repository)
-    assert {file.read_text() for file in repository.glob(f"runs/replaced/*/{TEST}*")} == {"my test", "my second test"}
+    assert {file.read_text() for file in repository.glob(f".backups/replaced/*/{TEST}*")} == {
+        "my test",
+        "my second test",
+    }
 
 
 def test_a_given_solution_does_not_replace_work_beside_mine(repository, corrected):
