@@ -10,11 +10,10 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-import click
-
 from labs.catalogue.selection import select
 from labs.course import Course
 from labs.grade.ledger.points_scale import hidden_files
+from labs.handout import gradescope_settings
 from labs.handout.given_solutions import labs_among
 from labs.handout.student_repository import build
 from labs.handout.templates import HERE, fill_template
@@ -23,10 +22,6 @@ from labs.support import shell_words
 from labs.support.exit_status import BadUsage
 from labs.support.files import all_files, glob_files
 
-GRADESCOPE_TIMEOUT: Final = 540.0
-"""By default Gradescope stops an autograder after 600 seconds. The remaining seconds are for starting and stopping."""
-MAX_GRADESCOPE_TIMEOUT: Final = 2340.0
-"""Gradescope's longest timeout, 40 minutes, less one minute for starting and stopping."""
 GRACE_PERIOD: Final = 40.0
 """If `lab grade` is still running this many seconds after its time limit, the script `run_autograder` stops it."""
 GITHUB_TIMEOUT: Final = 3000.0
@@ -53,27 +48,26 @@ def gradescope(
     """Make `autograder.zip` in `folder`: Gradescope's two scripts, and the project as students have it.
 
     Submissions run next to these files. So the files contain no solutions, except for the labs in `references`, on
-    which the graded labs build. `seconds` is the time for all tests. `hidden` is a folder of further tests. Raises
-    `BadUsage`.
+    which the graded labs build. `seconds` is the time for all tests. `hidden` is a folder of further tests. Print
+    the settings that Gradescope needs. Raises `BadUsage`.
     """
     _check(course, labs)
-    if hidden:
-        select(course, hidden_files(course, hidden), strict=True)
+    tests = select(course, [*labs, *(hidden_files(course, hidden) if hidden else ())], strict=True)
+    settings = gradescope_settings.choose(len(tests), seconds)
     file = folder / AUTOGRADER_ZIP
     if file.exists():
         raise BadUsage(f"there is already an {AUTOGRADER_ZIP} in {folder}. Remove it, or choose another folder")
     with TemporaryDirectory() as scratch:
         project = Path(scratch, "project")
         build(course, project, references, language=language)
-        seconds = _fit_gradescope(seconds or GRADESCOPE_TIMEOUT)
         options = _options(course, labs, references)
         if hidden:
             options += ' --tests "$root/source/hidden"'
         blanks = {
             "@OPTIONS@": options,
-            "@SECONDS@": f"{seconds:g}",
+            "@SECONDS@": f"{settings.seconds:g}",
             "@LANGUAGE@": language,
-            "@DEADLINE@": str(math.ceil(seconds + GRACE_PERIOD)),
+            "@DEADLINE@": str(math.ceil(settings.seconds + GRACE_PERIOD)),
         }
         folder.mkdir(parents=True, exist_ok=True)
         with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED) as archive:
@@ -85,6 +79,7 @@ def gradescope(
             for each in all_files(project):
                 executable = os.access(each, os.X_OK)
                 _add(archive, str(each.relative_to(scratch)), each.read_bytes(), executable)
+    print(settings.advice())
     return file
 
 
@@ -106,17 +101,6 @@ def github(
         "@PYTHON@": f"{sys.version_info.major}.{sys.version_info.minor}",  # a compiled reference needs this version
     }
     return fill_template(HERE / "github" / "classroom.yml", blanks)
-
-
-def _fit_gradescope(seconds: float) -> float:
-    """Return a time limit that Gradescope allows, and warn if its default timeout is too short for it."""
-    if seconds > MAX_GRADESCOPE_TIMEOUT:
-        seconds = MAX_GRADESCOPE_TIMEOUT
-        click.echo(f"Gradescope allows at most 40 minutes, so the tests get only {seconds:g} seconds.", err=True)
-    if seconds > GRADESCOPE_TIMEOUT:
-        minutes = math.ceil(seconds / 60) + 1
-        click.echo(f"Set Gradescope's timeout to at least {minutes} minutes, or slow submissions score 0.", err=True)
-    return seconds
 
 
 def _options(course: Course, labs: Sequence[str], references: Sequence[str]) -> str:

@@ -50,7 +50,7 @@ def publish(course: Course, fresh: Path, folder: Path, options: dict[str, Any]) 
     replaced, kept, saved = [], [], []
     for name in differences(fresh, folder):
         content = content_of(folder / name)
-        if content is None or old.lists(name, content) or not old.digests:
+        if content is None or old.lists(name, content) or (own_readme and name == "README.md"):
             replaced.append(name)
         elif old.is_official(name) or new.is_official(name):
             saved.append(save_copy(folder, name))

@@ -1,6 +1,7 @@
 """The folder in which a handout keeps what an update has replaced. Git ignores it."""
 
 import shutil
+import sys
 import time
 from pathlib import Path
 from typing import Final
@@ -45,7 +46,8 @@ def move_old_copies(repository: Path) -> None:
         for file in files:
             _save(repository, file, file.relative_to(old))
         shutil.rmtree(old)
-        print(f"Your saved files in {display_path(old)} are now in {display_path(repository / REPLACED_FOLDER)}")
+        new = repository / REPLACED_FOLDER
+        print(f"Your saved files in {display_path(old)} are now in {display_path(new)}", file=sys.stderr)
 
 
 def _save(repository: Path, file: Path, name: Path) -> Path:

@@ -1,5 +1,6 @@
 """Copy the files of a release into a repository."""
 
+import shutil
 from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -100,4 +101,5 @@ def tidy(repository: Path) -> None:
     save_originals(repository)
     move_old_copies(repository)
     for folder, _, _ in (repository / "labs").walk(top_down=False):  # git leaves the bytecode of an old harness behind
-        remove_if_empty(folder, ignored={"__pycache__"})
+        shutil.rmtree(folder / "__pycache__", ignore_errors=True)
+        remove_if_empty(folder)

@@ -12,7 +12,7 @@ import pytest
 
 from labs.course import inherited_course, read_course
 from labs.grade.output import github_actions, gradescope
-from labs.handout import autograders
+from labs.handout import autograders, gradescope_settings
 from tests.commands import LIMIT, ROOT
 from tests.grade.test_hidden_tests import HIDDEN
 from tests.grade.test_regrade import entry, grade
@@ -91,7 +91,22 @@ def test_the_time_limit_fits_into_the_longest_timeout(tmp_path, capsys):
     script = run_autograder(tmp_path, 3000)
     assert "seconds=2340 " in script
     assert "deadline=2380 " in script
-    assert "at least 40 minutes" in capsys.readouterr().err
+    assert "a timeout of 40 minutes" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("tests", "seconds", "expected"),
+    [
+        (26, None, (0.5, 10, 540, True)),
+        (116, None, (2, 10, 540, True)),
+        (348, None, (4, 20, 1140, True)),
+        (116, 1200, (1, 30, 1200, True)),
+        (116, 100, (4, 10, 100, False)),
+        (2000, None, (4, 40, 2340, False)),
+    ],
+)
+def test_the_container_and_the_timeout_fit_the_tests(tests, seconds, expected):
+    assert gradescope_settings.choose(tests, seconds) == expected
 
 
 @pytest.mark.slow

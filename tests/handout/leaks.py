@@ -58,9 +58,8 @@ def secrets():
     """Return the secret file of each phrase."""
     public = [*glob_files(ROOT, PUBLIC).values()]
     for course in (read_course(""), read_course(str(ROOT / "tests/graded/eecs491"))):
-        public += [
-            file for lab in course.labs for file in starter.starting_files(course, course.lab_of(lab.package)).values()
-        ]
+        for package in course.packages:
+            public += starter.starting_files(course, course.lab_of(package)).values()
     known = set().union(*(phrases(file.read_bytes()) for file in set(public)))
     files = reversed(glob_files(ROOT, SECRET).items())  # the reference wins over the solutions that resemble it
     return {phrase: str(name) for name, file in files for phrase in phrases(file.read_bytes()) - known}
