@@ -40,14 +40,18 @@ STEPS_PER_FAILURE: Final = 2000
 """Each failure counts as this many more steps, for its story and its copies of the variables."""
 
 ANOTHER_RUN: Final = "the repetition was not the same run: a file has changed, or the seed does not decide everything"
+_WHOLE_SOLUTION: Final = Path()
 _STATUS: Final = "looking inside the servers{} (Ctrl-C skips this)"
 
 
-def record(place: Path, course: Course) -> None:
-    """Record the missing views of the first failures in a folder, or of one trace. Say why if that is not possible."""
+def record(place: Path, course: Course, only: Path = _WHOLE_SOLUTION) -> None:
+    """Record the missing views of the first failures in a folder, or of one trace. Say why if that is not possible.
+
+    The views have lines `only` from this folder of the solution.
+    """
     console = Console(stderr=True, highlight=False, markup=False, soft_wrap=True)
     problems: dict[str, str] = {}
-    recorder = _Recorder(course)
+    recorder = _Recorder(course, only)
     try:
         with suppress(KeyboardInterrupt), interruptible(), animated(console.status(_STATUS.format(""))) as status:
             for folder in _folders_to_record(place):
@@ -81,8 +85,9 @@ def _folders_to_record(place: Path) -> Iterator[Path]:
 class _Recorder:
     """Repeats failures in a worker process."""
 
-    def __init__(self, course: Course) -> None:
+    def __init__(self, course: Course, only: Path) -> None:
         self._repeater = Repeater(course)
+        self._only = only
         self._worker = ChildProcess("labs.inside.worker")
         self._imports: tuple[str, str, Path] | None = None
         """The course, the submission and the lab whose code the worker has imported."""
@@ -113,6 +118,7 @@ class _Recorder:
         if not story.lines:
             return InsideRecord()
         files = self._repeater.versions_of(run.saved).sources_of(run.test.suite)
+        files = {name: file for name, file in files.items() if name.is_relative_to(self._only)}
         sources = {str(name): _lines_of(file) for name, file in files.items() if name.suffix in (".py", ".go")}
         if CodeVersions(course, submission_of(run.saved)).of(run.test) != run.saved.code:  # it was saved just now
             raise BadUsage(CODE_CHANGED)

@@ -23,6 +23,8 @@ from labs.support.files import copy_all, glob_files
 from labs.support.paths import command, display_path, python_path, runs_folder
 
 LAB: Final = "lab1"
+SERVICE: Final = "pbservice"
+"""The folder with the mistake. The report has no code from the rest of the solution."""
 MISTAKE: Final = "Gets do not ask the backup, and a server gives up its part when a Ping fails"
 ORIGINAL_TESTS: Final = ("pbservice", "--original")
 OUR_TEST: Final = "pbservice::test_pings_that_hang"
@@ -53,8 +55,9 @@ def run(opens: bool) -> int:
         raise BadUsage(f"this test should have failed. `{command()} doctor` checks this machine")
 
     _heading("4. The tests of 2015 have passed. Ours has found a stale read, and the report draws it")
-    show_command.show(str(runs_folder() / "latest"), opens, record=partial(recording.record, course=inherited_course()))
-    click.echo(f"The report shows lines of our solution of {LAB}, so do not publish it to students.")
+    record = partial(recording.record, course=inherited_course(), only=Path(lab.package, SERVICE))
+    show_command.show(str(runs_folder() / "latest"), opens, record=record)
+    click.echo(f"The report shows lines of our solution of {SERVICE}, so do not publish it to students.")
     click.echo(f"The same test in real processes: {command()} test {OUR_TEST} {shell_words.join(submission)}")
     return EXIT_PASSED
 

@@ -6,6 +6,7 @@ import shutil
 import pytest
 
 from tests.commands import ROOT, lab_of
+from tests.handout.leaks import leaks
 
 
 @pytest.fixture
@@ -28,7 +29,10 @@ def test_the_tests_of_2015_pass_the_mistake_and_ours_finds_it(checkout):
     assert done.returncode == 0, done.stdout + done.stderr
     assert statuses(checkout) == [["passed"] * 15, ["failed"]]
     assert 'Get("a") by ck-old gave "1", which had been overwritten' in done.stdout
-    assert "had been overwritten" in (checkout / "runs/latest/report.html").read_text()
+    report = (checkout / "runs/latest/report.html").read_text()
+    assert "had been overwritten" in report
+    assert "This page contains source code" in report.partition("</header>")[0]
+    assert {secret.split("/")[1] for secret in leaks(checkout / "runs/latest")} == {"pbservice"}
 
 
 @pytest.mark.slow

@@ -69,7 +69,7 @@ export class Inside {
   _showCode(places, meanwhile, isEarlier) {
     const files = sources(this.record.files, places, meanwhile);
     this.code.classList.toggle("earlier", isEarlier);
-    this.code.replaceChildren(...(files.length ? files : [note("No line of your files ran here.")]));
+    this.code.replaceChildren(...(files.length ? files : [note("The report has no line that ran here.")]));
     const first = this.code.querySelector(`[data-line="${places[0]?.[1]}"]`);
     this.code.scrollTop = first ? first.offsetTop - 3 * first.offsetHeight : 0;
   }
