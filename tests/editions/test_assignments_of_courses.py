@@ -11,6 +11,7 @@ from labs.catalogue.selection import select
 from labs.course import assignment_passages, editions, inherited_course, read_course
 from labs.handout import handout
 from labs.starter import update
+from labs.support.page_languages import in_language
 from tests.commands import ROOT, lab, lab_of
 
 EDITIONS = ["eecs491", "mit2015"]
@@ -89,7 +90,7 @@ def test_each_passage_is_found_in_the_assignment(name):
 @pytest.mark.parametrize("name", LABS)
 def test_our_own_rules_change_no_word(tmp_path, name):
     course = course_of(tmp_path, "essential = true")
-    assert assignment(course, name, tmp_path / "mine") == ours(name)
+    assert assignment(course, name, tmp_path / "mine") == in_language(ours(name), "python")
 
 
 @pytest.mark.parametrize("name", LABS)

@@ -14,6 +14,7 @@ NOT_GENERAL = (
     "mistakes/demo.py",
     "support/moved_names.py",
     "grade/upgrade.py",
+    "update/course_package.py",
 )
 NAMES = {name for lab in built_in_labs() for name in (lab.name, lab.package, *(suite.name for suite in lab.suites))}
 ORDINARY_WORDS = {"counter", "durability", "transactions"}

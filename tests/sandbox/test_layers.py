@@ -759,6 +759,7 @@ def test_a_submission_that_has_become_a_link_is_not_followed(
     (tmp_path / "eve").symlink_to(target)
     monkeypatch.setattr(policy, "readable_paths", lambda _: iter([target]))
     monkeypatch.setattr(policy, "packages_folder", lambda: target / "lab")
+    monkeypatch.setattr(policy, "HARNESS_FOLDER", target / "lab/labs")
     changed: list[int] = []
     for name in ("chmod", "fchmod"):  # the real ones would close this machine's /tmp
         monkeypatch.setattr(os, name, lambda file, *_, **__: changed.append(os.stat(file).st_ino))
