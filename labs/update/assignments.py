@@ -5,7 +5,7 @@ the other language, or begun a lab whose solution the course now gives out. Such
 in `tests/graded`, which has both languages.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
@@ -25,11 +25,11 @@ class OwnPages(NamedTuple):
     """Those that the course has changed, but that have the student's notes."""
 
 
-def own_pages(handout: Path, repository: Path) -> OwnPages:
-    """Return what an update from `handout` has to do with these pages."""
+def own_pages(handout: Path, repository: Path, removed: Container[str] = ()) -> OwnPages:
+    """Return what an update from `handout` has to do with these pages, if it deletes the `removed` files."""
     old, new = Release.read(repository), Release.read(handout)
     offered = {package_of(name) for name in new.digests}
-    with_pages = {package_of(name) for name in new.pages if (repository / name).is_file()}
+    with_pages = {package_of(name) for name in new.pages if (repository / name).is_file() and name not in removed}
     result = OwnPages(set(), {}, [])
     for name, source in new.pages.items():
         package = package_of(name)

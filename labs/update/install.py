@@ -49,12 +49,13 @@ def apply(handout: Path, repository: Path, can_be_undone: bool = False) -> Updat
     old, new = Release.read(repository), Release.read(handout)
     handed_out = HandedOut(repository)
     ownership = Ownership(repository, new, handed_out)
-    pages = assignments.own_pages(handout, repository)
     # A merge can leave files of an old harness behind, which Python would import in place of the wheel.
     left_behind = {name for name in handed_out.names - new.digests.keys() if name.startswith("labs/")}
     differing = {*differences(handout, repository), *(name for name in left_behind if (repository / name).is_file())}
+    ours = {name for name in differing if not ownership.keeps(name)}
+    pages = assignments.own_pages(handout, repository, removed=ours - new.digests.keys())
     differing -= pages.names
-    replaced = sorted(name for name in differing if not ownership.keeps(name))
+    replaced = sorted(ours - pages.names)
     edited = [name for name in replaced if ownership.is_changed(name)]
     for name in edited:
         _check_is_ours(name, old)

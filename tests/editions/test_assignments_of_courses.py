@@ -55,7 +55,8 @@ def test_a_handout_has_the_rules_of_its_course_and_no_others(published, name):
     assert max(map(len, text.splitlines())) <= 130
     assert "\n\n\n" not in re.sub(r"(?s)```python.*?```", "code", text)
     assert re.search(r"^> Points: (\d+ for `\w+`[,.] ?)+$", text, re.MULTILINE)
-    assert text == (folder / "tests/graded" / name / "start" / package.name / "README.md").read_text()
+    for_both = (folder / "tests/graded" / name / "start" / package.name / "README.md").read_text()
+    assert text.split() == in_language(for_both, "python").split()
 
 
 @pytest.mark.parametrize("name", LABS)

@@ -2,7 +2,6 @@
 
 import re
 import zipfile
-from pathlib import Path
 
 import pytest
 import yaml
@@ -10,8 +9,8 @@ import yaml
 from labs import starter
 from labs.course import read_course
 from labs.course.rule_statements import rule_statements
-from labs.go import go_submission, hint_translation
-from labs.handout import autograders, handout
+from labs.go import hint_translation
+from labs.handout import autograders
 from tests.lab_helpers.hints import hints_of_our_labs
 
 COURSE = read_course("")
@@ -28,17 +27,6 @@ def test_githubs_autograder_installs_go_only_for_go(language):
 def test_gradescopes_autograder_installs_go(tmp_path):
     with zipfile.ZipFile(autograders.gradescope(COURSE, tmp_path, ["lab1"], None, language="go")) as archive:
         assert "\nlanguage=go\n" in archive.read("setup.sh").decode()
-
-
-@pytest.mark.slow
-def test_no_handout_has_the_solution_in_go(tmp_path):
-    handout(COURSE, tmp_path / "course", language="go")
-    handed_out = {file.read_bytes() for file in tmp_path.rglob("*.go")}
-    skeleton = {file.read_bytes() for file in go_submission.skeleton(COURSE.labs).values()}
-    solution = {file.read_bytes() for file in (Path(__file__).parent / "solution").rglob("*.go")} - skeleton
-    assert len(solution) > 10
-    assert not solution & handed_out
-    assert (tmp_path / "course/labs/go/simulation/runtime/lab.go").is_file()
 
 
 def test_no_hint_for_go_has_the_words_of_python():

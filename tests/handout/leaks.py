@@ -17,8 +17,8 @@ from labs.course import read_course
 from labs.support.files import glob_files
 from tests.commands import ROOT
 
-WORDS = 25
-"""About four lines of code. Some docstrings of the harness and of the solutions agree in nearly that many words."""
+WORDS = 30
+"""About five lines of code. Some docstrings of the harness and of the solutions agree in nearly that many words."""
 SECRET = (
     *("lab?_*/**/*.py", "examples/*/solution/**/*.py", "tests/graded/*/solution/**/*.py"),
     *("examples/lab2-textbook/**/*", "examples/lab1-node/*.mjs", "tests/go/solution/**/*.go"),

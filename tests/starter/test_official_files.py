@@ -7,6 +7,7 @@ import pytest
 from labs.course import inherited_course
 from labs.handout import handout
 from labs.starter.official_files import changed_files
+from labs.update.install import tidy
 from tests.commands import lab_of
 
 
@@ -18,6 +19,7 @@ def append(file, text):
 @pytest.fixture
 def repository(tmp_path):
     handout(inherited_course(), tmp_path / "course", references=["lab2"])
+    tidy(tmp_path / "course")  # as the first `./lab` does
     return tmp_path / "course"
 
 
