@@ -238,14 +238,14 @@ def _install(root: Path, folder: Path) -> None:
     old_modules = _modules(folder)
     say(f"installing the packages in requirements.txt with {installer.tool}")
     installer.install_requirements(root / "requirements.txt")
-    if is_handout := (root / HANDOUT_WHEEL).is_file():
-        _install_harness(root, folder, installer)
     with _compiling(folder, sorted(file for file, _ in _modules(folder) - old_modules)):
         # The packages for staff are large, and most of their modules are never imported. So they are not compiled.
         if (root / "requirements-staff.txt").exists():
             say("installing the packages in requirements-staff.txt")
             installer.install_requirements(root / "requirements-staff.txt")
-        if not is_handout:
+        if (root / HANDOUT_WHEEL).is_file():
+            _install_harness(root, folder, installer)
+        else:
             say("installing this checkout")
             installer.install_checkout()
 
