@@ -17,7 +17,7 @@ from labs.course import inherited_course
 from labs.course.assignment_hints import without_hints
 
 INDEX: Final = "docs/README"
-PRIVATE_SECTION: Final = re.compile(r"^## Answers and solutions\n.*?(?=^## |\Z)", re.MULTILINE | re.DOTALL)
+PRIVATE_SECTION: Final = re.compile(r"^## Not for students\n.*?(?=^## |\Z)", re.MULTILINE | re.DOTALL)
 ENTRY: Final = re.compile(r"^- \[(.+?)\]\((.+?)\.md\)", re.MULTILINE)
 LINK: Final = re.compile(r"(?<!!)\[([^][]+)\]\(([^)#\s]+)(?:#[^)]*)?\)")
 

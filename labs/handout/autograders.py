@@ -14,7 +14,7 @@ from labs.catalogue.selection import select
 from labs.course import Course
 from labs.grade.ledger.points_scale import hidden_files
 from labs.handout import gradescope_settings
-from labs.handout.given_solutions import labs_among
+from labs.handout.given_solutions import labs_among, missing_for
 from labs.handout.student_repository import build
 from labs.handout.templates import HERE, fill_template
 from labs.starter import Language
@@ -53,6 +53,9 @@ def gradescope(
     """
     _check(course, labs)
     tests = select(course, [*labs, *(hidden_files(course, hidden) if hidden else ())], strict=True)
+    # `lab grade --reference` lends a whole package, and both must give the same points.
+    for part in missing_for(course, {course.known[test.suite.lab] for test in tests}, references):
+        raise BadUsage(f"these tests also need the solution of {part.name}. Add --reference {part.name}")
     settings = gradescope_settings.choose(len(tests), seconds)
     file = folder / AUTOGRADER_ZIP
     if file.exists():

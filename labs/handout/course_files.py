@@ -40,7 +40,7 @@ def add_course(course: Course, folder: Path, references: Sequence[str], compiled
     needed = dict.fromkeys(each for lab in course.labs for each in course.used_labs(lab.package))
     given_solutions.check(course, references)
     for lab in {*course.labs, *needed}:
-        _add_tests(course, lab, folder)
+        _add_tests(course, lab, folder, references)
     for lab in needed:
         start = starter.starting_files(course, lab)
         if lab.tutorial:
@@ -128,7 +128,7 @@ def lab_folder(lab: Lab) -> str:
     return f"examples/{lab.name}" if lab.tutorial and lab in built_in_labs() else f"tests/graded/{lab.name}"
 
 
-def _add_tests(course: Course, lab: Lab, folder: Path) -> None:
+def _add_tests(course: Course, lab: Lab, folder: Path, references: Sequence[str]) -> None:
     """Add a lab's manifest and the code that it names. A lab that the course only builds on gets no tests."""
     manifest = msgspec.to_builtins(lab, enc_hook=str)
     target = folder / lab_folder(lab)
@@ -136,6 +136,9 @@ def _add_tests(course: Course, lab: Lab, folder: Path) -> None:
         del manifest[key]
     if not lab.tutorial:
         manifest |= {"solution": "{project}", "assignment": []}
+    for part in given_solutions.withheld_parts(course, references):
+        if part in given_solutions.parts_of(course, lab):  # the given package has the skeleton's files for this part
+            manifest["given"] += part.solution_files
     files = [file for suite in lab.suites for file in suite.files if lab in course.labs]
     for file in files:
         if not file.is_file():

@@ -24,10 +24,10 @@ def check(course: Course, references: Sequence[str]) -> None:
             advice = f"For --reference, choose from {', '.join(sorted(bases))}" if bases else "Use --reference none"
             raise BadUsage(f"no other lab builds on {name!r}. {advice}")
     for name in in_handout(course, references):
-        if name not in references and course.known[name] in course.labs:
+        if name not in references:
             raise BadUsage(
-                f"the solution of {lab_of_part[name]} also solves its optional part {name}. To give out both, "
-                f"add --reference {name}. Otherwise take that part out of `labs` in course.toml"
+                f"the solution of {lab_of_part[name]} also solves its optional part {name}. "
+                f"To give out both, add --reference {name}"
             )
 
 
@@ -46,6 +46,13 @@ def withheld_parts(course: Course, references: Sequence[str]) -> list[Lab]:
     """Return the optional parts whose files are left out of the named labs."""
     parts = [part for lab in labs_among(course, references) for part in parts_of(course, lab)]
     return [part for part in parts if part.solution_files and part.name not in references]
+
+
+def missing_for(course: Course, labs: Collection[Lab], references: Sequence[str]) -> list[Lab]:
+    """Return the withheld parts on which the optional parts among `labs` build, as lab 3 with disks does."""
+    parts = [lab for lab in labs if lab != course.lab_of(lab.package)]
+    borrowed = {package for part in parts for package in course.borrows(part.package)}
+    return [part for part in withheld_parts(course, references) if part.package in borrowed]
 
 
 def in_handout(course: Course, references: Sequence[str]) -> list[str]:

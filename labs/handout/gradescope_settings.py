@@ -1,6 +1,5 @@
 """Choose the container and the timeout with which Gradescope can grade a correct solution in time."""
 
-import math
 from typing import Final, NamedTuple
 
 from labs.grade.running.concurrency import TIME_SAFETY_FACTOR
@@ -30,6 +29,8 @@ class GradescopeSettings(NamedTuple):
             f"In the assignment's settings, choose the container with {self.cpus:g} CPU and {CONTAINERS[self.cpus]:g} "
             f"GB, and a timeout of {self.minutes} minutes. The tests get {self.seconds:g} seconds."
         )
+        if self.minutes == TIMEOUTS[-1]:
+            text += " Gradescope has no longer timeout."
         return text if self.has_room else f"{text} That may be too short for a correct solution."
 
 
@@ -41,7 +42,9 @@ def choose(tests: int, seconds: float | None) -> GradescopeSettings:
     """
     needed = tests * SECONDS_PER_TEST * TIME_SAFETY_FACTOR
     limits = [minutes * 60 - MARGIN for minutes in TIMEOUTS]
-    limit = min(seconds or next((each for each in limits if needed <= each * max(CONTAINERS)), math.inf), limits[-1])
-    cpus = next((cpus for cpus in CONTAINERS if needed <= limit * cpus), max(CONTAINERS))
+    usual = next((limit for limit in limits if needed <= limit * max(CONTAINERS)), limits[-1])
+    limit = min(seconds or usual, limits[-1])
+    # A longer limit must not be used up by a smaller container.
+    cpus = next((cpus for cpus in CONTAINERS if needed <= min(limit, usual) * cpus), max(CONTAINERS))
     minutes = next(minutes for minutes, longest in zip(TIMEOUTS, limits, strict=True) if limit <= longest)
     return GradescopeSettings(cpus, minutes, limit, has_room=needed <= limit * cpus)

@@ -30,8 +30,8 @@ def for_gradescope(course: Course, folder: Path, hidden: Path | None, typed: dic
         raise BadUsage("--compiled is for a --reference in a repository for students")
     language = _language(course, folder, options)
     file = autograders.gradescope(course, folder, options.lab, options.seconds, options.reference, language, hidden)
+    print(f"Solutions in this autograder: {', '.join(_named_solutions(course, options))}")
     print(f"{file} is ready for Gradescope")
-    _print_withheld(course, options)
     return EXIT_PASSED
 
 
@@ -80,9 +80,10 @@ def _report_readiness(course: Course, folder: Path, options: HandoutOptions) -> 
     strays = StraySolutions(course, folder, options.reference, options.compiled)
     work, in_folder, in_history = work_in(folder), strays.in_folder(), strays.in_history()
     print_names("not from lab handout", unlisted_files(folder))
-    _print_withheld(course, options)
-    tutorials = [f"{lab.name} (a tutorial)" for lab in course.labs if lab.tutorial]
-    solutions = [*tutorials, *given_solutions.in_handout(course, options.reference), *in_folder]
+    for part in given_solutions.missing_for(course, course.labs, options.reference):
+        print(f"The solution of {part.name} is left out. If students need it, add --reference {part.name}")
+    solutions = [*_named_solutions(course, options), *in_folder]
+    solutions += [f"parts of {name} (in your skeleton)" for name in strays.in_release()]
     solutions += [f"{name} (in git's history)" for name in in_history if name not in in_folder]
     print(f"Solutions in this handout: {', '.join(solutions)}")
     if work or in_folder:
@@ -100,10 +101,9 @@ def _report_readiness(course: Course, folder: Path, options: HandoutOptions) -> 
     return EXIT_PASSED
 
 
-def _print_withheld(course: Course, options: HandoutOptions) -> None:
-    for part in given_solutions.withheld_parts(course, options.reference):
-        if any(lab.optional and part.package in course.borrows(lab.package) for lab in course.labs):
-            print(f"The solution of {part.name} is left out. If students need it, add --reference {part.name}")
+def _named_solutions(course: Course, options: HandoutOptions) -> list[str]:
+    tutorials = [f"{lab.name} (a tutorial)" for lab in course.labs if lab.tutorial]
+    return [*tutorials, *given_solutions.in_handout(course, options.reference)]
 
 
 def _explain_history(course: Course, folder: Path, solutions: dict[str, str]) -> None:

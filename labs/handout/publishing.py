@@ -10,7 +10,7 @@ from labs.course import Course
 from labs.support.exit_status import BadUsage
 from labs.support.files import EXCLUDED_PATHS, all_files, is_system_file
 from labs.update import assignments, git, transaction
-from labs.update.backups import BACKUPS_FOLDER, save_copy
+from labs.update.backups import BACKUPS_FOLDER, mention_copies, save_copy
 from labs.update.install import UpdateResult, copies, differences
 from labs.update.originals import original, write
 from labs.update.release import CHECKSUM_FILE, RELEASE_FILE, Release, content_of, package_of, write_checksums
@@ -23,6 +23,7 @@ def check_folder(folder: Path) -> None:
     """Finish an interrupted release. Raise `BadUsage` unless the folder is then a handout, or has only a README."""
     if transaction.finish(folder):
         print(f"Finished the release of {folder} that was interrupted.")
+        mention_copies(folder)
     if not folder.is_dir() or (folder / CHECKSUM_FILE).is_file():
         return
     for entry in sorted(folder.iterdir()):

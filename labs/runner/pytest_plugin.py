@@ -38,6 +38,7 @@ from labs.runner.pytest_selection import SelectionHooks, graded_item, is_graded
 from labs.runner.run_events import Printed, RunEvent
 from labs.support.exit_status import EXIT_INCONCLUSIVE, BadUsage, FilesRemoved, redirect_to_devnull
 from labs.support.run_folders import Run
+from labs.update.release import check_harness_is_current
 
 pytest_plugins = ["labs.runner.pytest_hooks"]
 
@@ -50,6 +51,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     """Read the options, and begin the run."""
     try:
+        check_harness_is_current()
         options = read_options(config)
         load_course(options.course)
         config.pluginmanager.register(SelectionHooks(config, options))

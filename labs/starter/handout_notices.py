@@ -19,12 +19,13 @@ from labs.support.text import printable
 from labs.update import git
 from labs.update.assignments import own_pages
 from labs.update.conflicts import conflicted_files
-from labs.update.release import SWITCHED_OFF_FILE
+from labs.update.release import SWITCHED_OFF_FILE, check_harness_is_current
 from labs.update.update_command import warn_of_outdated_assignments
 
 
 def show(course: Course, targets: Sequence[str], submission: Path | None) -> None:
     """Print the notices for a run of these tests in a handout. Raises `BadUsage`."""
+    check_harness_is_current()
     warn_of_outdated_assignments(root())
     for notice in _notices(course, targets, submission):
         print(notice, file=sys.stderr)

@@ -35,6 +35,12 @@ def write(file: Path, version: str, files: Mapping[str, bytes], metadata: Mappin
             archive.writestr(member, content)
 
 
+def is_installed(file: Path, packages: Path) -> bool:
+    """Whether this version of the wheel has been installed into the folder `packages`."""
+    with zipfile.ZipFile(file) as archive:
+        return (packages / archive.namelist()[-1]).is_file()
+
+
 def read(file: Path) -> tuple[str, dict[str, bytes], dict[str, bytes]]:
     """Return the arguments with which `write` has made a wheel: its version, its files and its metadata."""
     with zipfile.ZipFile(file) as archive:

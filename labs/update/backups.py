@@ -39,6 +39,12 @@ def save_copy(repository: Path, name: str) -> str:
     return display_path(_save(repository, repository / name, Path(time.strftime("%Y-%m-%d"), name)))
 
 
+def mention_copies(repository: Path) -> None:
+    """Say where the saved files are. A command that was interrupted may not have named them."""
+    if (repository / REPLACED_FOLDER).exists():
+        print(f"Your versions of replaced files are in {display_path(repository / REPLACED_FOLDER)}")
+
+
 def move_old_copies(repository: Path) -> None:
     """Move the files in `OLD_REPLACED_FOLDER` to `REPLACED_FOLDER`, because students may delete `runs`."""
     old = repository / OLD_REPLACED_FOLDER

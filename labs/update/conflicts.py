@@ -86,6 +86,9 @@ def _split(content: bytes) -> list[bytes | None]:
 def _candidates(name: str, sides: list[bytes | None], new: Release, handed_out: HandedOut) -> list[bytes | None]:
     """Return the sides of a conflict that may be the right one."""
     work: list[bytes | None] = [side for side in sides if side is not None and not handed_out.has_content(side)]
+    if not work and name.startswith("mine/") and name not in handed_out.names:
+        # A student has copied it there, as `lab new` does. Git takes that for a rename if a release deletes the source.
+        return [next((side for side in sides if side is not None), None)]
     if not work:  # `apply` then brings the file up to date, or restores it
         return [None if None in sides else sides[0]]
     if new.is_official(name) and name in handed_out.names:  # `apply` saves it, and replaces it

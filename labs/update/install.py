@@ -44,8 +44,11 @@ def print_names(title: str, names: Sequence[str]) -> None:
         print(f"  {title}: {len(names) - MAX_FILES_SHOWN} more")
 
 
-def apply(handout: Path, repository: Path, can_be_undone: bool = False) -> UpdateResult:
-    """Replace the files in `repository` by those of a handout, but keep the student's work. Raises `BadUsage`."""
+def apply(handout: Path, repository: Path, undo: Path | None = None) -> UpdateResult:
+    """Replace the files in `repository` by those of a handout, but keep the student's work. Raises `BadUsage`.
+
+    `undo` is as in `transaction.commit`.
+    """
     old, new = Release.read(repository), Release.read(handout)
     handed_out = HandedOut(repository)
     ownership = Ownership(repository, new, handed_out)
@@ -67,7 +70,7 @@ def apply(handout: Path, repository: Path, can_be_undone: bool = False) -> Updat
     changed = sorted({*replaced, *pages.changes}) if old.digests else []
     saved = [save_copy(repository, name) for name in edited]
     changes = {**copies(handout, repository, replaced), **pages.changes}
-    transaction.commit(repository, changes, can_be_undone and bool(changed))
+    transaction.commit(repository, changes, undo if changed else None)
     return UpdateResult(changed, sorted(kept), sorted(packages - kept), saved)
 
 

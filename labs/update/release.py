@@ -4,14 +4,16 @@ import hashlib
 import os
 import re
 import tomllib
+import zipfile
 from dataclasses import dataclass
 from pathlib import Path, PurePath
 from typing import Any, Final
 
+from labs.support import paths, wheels
+from labs.support.exit_status import BadUsage
 from labs.support.files import all_files
-from labs.support.paths import HANDOUT_CHECKSUMS
 
-CHECKSUM_FILE: Final = HANDOUT_CHECKSUMS
+CHECKSUM_FILE: Final = paths.HANDOUT_CHECKSUMS
 """The list of a handout's files, in the format of `sha256sum`."""
 RELEASE_FILE: Final = "labs/release.toml"
 """The other fields of `Release`. Handouts before 0.8.0 lack this file."""
@@ -126,6 +128,13 @@ def version_of(handout: Path) -> str:
     """Return the version of a handout, even if its `setup.cfg` is damaged."""
     line = re.search(rb"^version = (\S+)", content_of(handout / "setup.cfg") or b"", re.MULTILINE)
     return line[1].decode() if line else "unknown"
+
+
+def check_harness_is_current() -> None:
+    """Raise `BadUsage` if a handout has got another wheel, and its tests are started without `./lab`."""
+    wheel = paths.root() / paths.HANDOUT_WHEEL
+    if zipfile.is_zipfile(wheel) and not wheels.is_installed(wheel, paths.HARNESS_FOLDER.parent):
+        raise BadUsage(f"this handout has a harness that is not installed yet. Run: {paths.command()} doctor")
 
 
 def content_of(file: Path) -> bytes | None:

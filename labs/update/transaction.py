@@ -1,8 +1,8 @@
 """Change several files of a repository, so that an interruption loses nothing.
 
 This is a redo log. `commit` first writes all new content into `UNFINISHED_FOLDER`. If that fails, as on a full disk,
-nothing has changed. Then it writes the *plan*, and from then on the change counts: `finish` only renames and deletes,
-and can be repeated until it has succeeded.
+nothing has changed. Then it writes the *plan*, and from then on the change counts: `finish` replaces each file in one
+step, and can be repeated until it has succeeded.
 """
 
 import hashlib
@@ -24,15 +24,15 @@ Changes = Mapping[str, Path | bytes | None]
 """For each file, the one to copy, or its new content, or None to delete it."""
 
 
-def commit(repository: Path, changes: Changes, can_be_undone: bool = False) -> None:
-    """Make the changes. With `can_be_undone`, the release that the repository has so far goes into `UNDO_FOLDER`."""
+def commit(repository: Path, changes: Changes, undo: Path | None = None) -> None:
+    """Make the changes. The release in the folder `undo`, usually the repository itself, goes into `UNDO_FOLDER`."""
     if not changes:
         return
     make_folder(repository)
     unfinished = repository / UNFINISHED_FOLDER
     shutil.rmtree(unfinished, ignore_errors=True)
     try:
-        _prepare(repository, changes, can_be_undone)
+        _prepare(repository, changes, undo)
     except BaseException:
         shutil.rmtree(unfinished, ignore_errors=True)
         remove_if_unused(repository)
@@ -40,16 +40,16 @@ def commit(repository: Path, changes: Changes, can_be_undone: bool = False) -> N
     finish(repository)
 
 
-def _prepare(repository: Path, changes: Changes, can_be_undone: bool) -> None:
+def _prepare(repository: Path, changes: Changes, undo: Path | None) -> None:
     unfinished = repository / UNFINISHED_FOLDER
     (unfinished / "new").mkdir(parents=True)
     for name, source in changes.items():
         if source is not None:
             _stage(source, unfinished / "new" / name, repository / name)
-    if can_be_undone:
-        for name in (*files_in(repository), CHECKSUM_FILE):
-            if (repository / name).is_file():
-                copy(repository / name, unfinished / "undo" / name)
+    if undo:
+        for name in (*files_in(undo), CHECKSUM_FILE):
+            if (undo / name).is_file():
+                copy(undo / name, unfinished / "undo" / name)
     # The script `lab` may need the other new files, and the old one may need those that are deleted.
     order = sorted(changes, key=lambda name: (changes[name] is None, name == "lab", name == CHECKSUM_FILE))
     plan = [(name, _digest(repository / name), changes[name] is None) for name in order]
@@ -79,9 +79,10 @@ def finish(repository: Path) -> bool:
             continue
         if is_deleted:
             remove(repository, name)
-        elif staged.exists():
+        else:  # the staged file stays, because git may bring the old one back before the next try
+            copy(staged, unfinished / "draft")
             target.parent.mkdir(parents=True, exist_ok=True)
-            staged.move(target)
+            (unfinished / "draft").move(target)
     if (unfinished / "undo").exists():
         shutil.rmtree(repository / UNDO_FOLDER, ignore_errors=True)
         (unfinished / "undo").rename(repository / UNDO_FOLDER)

@@ -15,7 +15,7 @@ from labs.support.page_languages import LANGUAGES
 from labs.support.paths import display_path, root
 from labs.update import conflicts, git, transaction
 from labs.update.assignments import rendered
-from labs.update.backups import OLD_UNDO_FOLDER, REPLACED_FOLDER, UNDO_FOLDER
+from labs.update.backups import OLD_UNDO_FOLDER, UNDO_FOLDER, mention_copies
 from labs.update.install import UpdateResult, apply, print_names, tidy
 from labs.update.originals import rebuild_handout
 from labs.update.release import CHECKSUM_FILE, RELEASE_FILE, Release, content_of, is_intact, version_of
@@ -80,20 +80,23 @@ def _apply_after_merge(handout: Path, repository: Path, resolution: conflicts.Re
 
 def _apply_with_backup(handout: Path, repository: Path) -> UpdateResult:
     before = version_of(repository)
-    changes = apply(handout, repository, can_be_undone=True)
+    # If the code of 0.9.0 or older was interrupted, only its backup has the whole release from before.
+    old_backup = repository / f"{OLD_UNDO_FOLDER}.new"
+    is_half_done = content_of(old_backup / CHECKSUM_FILE) == (content_of(repository / CHECKSUM_FILE) or b"")
+    changes = apply(handout, repository, undo=old_backup if is_half_done else repository)
     changes.show()
     now = version_of(repository)
     print(f"This repository has version {now}" + ("" if now == before else f" (before: {before})"))
     if changes.changed:
-        shutil.rmtree(repository / OLD_UNDO_FOLDER, ignore_errors=True)
+        for folder in (repository / OLD_UNDO_FOLDER, old_backup):
+            shutil.rmtree(folder, ignore_errors=True)
         _print_undo(repository)
     return changes
 
 
 def _report_finished(repository: Path) -> None:
     print("Finished the update that was interrupted.")
-    if (repository / REPLACED_FOLDER).exists():
-        print(f"Your versions of replaced files are in {display_path(repository / REPLACED_FOLDER)}")
+    mention_copies(repository)
     if (repository / UNDO_FOLDER).exists():
         _print_undo(repository)
 

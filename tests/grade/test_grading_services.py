@@ -100,7 +100,7 @@ def test_the_time_limit_fits_into_the_longest_timeout(tmp_path, capsys):
         (26, None, (0.5, 10, 540, True)),
         (116, None, (2, 10, 540, True)),
         (348, None, (4, 20, 1140, True)),
-        (116, 1200, (1, 30, 1200, True)),
+        (116, 1200, (2, 30, 1200, True)),
         (116, 100, (4, 10, 100, False)),
         (2000, None, (4, 40, 2340, False)),
     ],

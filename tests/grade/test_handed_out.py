@@ -110,6 +110,7 @@ def test_the_autograder_can_contain_the_reference_of_an_earlier_lab(tmp_path: Pa
         (("--gradescope", "--github", "--lab", "lab1"), "choose either"),
         (("--lab", "lab1"), "need --gradescope or --github"),
         (("--compiled",), "is for a --reference"),
+        (("--gradescope", "--lab", "sharddurability", "--reference", "lab2"), "Add --reference durability"),
         (("--gradescope", "--lab", "lab1", "--reference", "lab9"), "no other lab builds on 'lab9'"),
     ],
 )

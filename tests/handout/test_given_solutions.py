@@ -12,7 +12,7 @@ from labs.handout.stray_solutions import StraySolutions
 from labs.support.exit_status import BadUsage
 from labs.support.files import copy
 from labs.update.release import write_checksums
-from tests.commands import ROOT, lab
+from tests.commands import ROOT, lab, lab_of
 from tests.update.repositories import append, commit, sh
 
 COURSE = read_course("")
@@ -46,13 +46,6 @@ def test_a_solution_that_would_give_away_another_is_refused(references, advice):
         given_solutions.check(COURSE, references)
 
 
-def test_a_part_without_files_of_its_own_is_named_even_if_the_course_lacks_it(tmp_path):
-    (tmp_path / "course.toml").write_text('labs = ["lab2", "lab3", "transactions"]')
-    course = read_course(str(tmp_path))
-    given_solutions.check(course, ["lab2", "lab3"])
-    assert given_solutions.in_handout(course, ["lab2", "lab3"]) == ["lab2", "lab3", "sharddurability"]
-
-
 def test_grading_takes_the_options_of_the_handout():
     words = ["--out", "out", "--reference", "lab2", "--reference", "durability"]
     assert cli.lab.commands["grade"].make_context("grade", words).params["reference"] == "lab2"
@@ -67,6 +60,7 @@ def test_a_solution_that_was_taken_out_is_still_in_the_history(tmp_path):
     without_disks = lab("handout", course, "--reference", "lab2", status=3)
     assert solutions(without_disks) == "lab2, durability (in git's history)"
     assert "add --reference durability" in without_disks.stdout
+    assert lab_of(course, "new", "durability", tmp_path / "work").returncode == 0
     commit(course)
     done = lab("handout", course, "--reference", "none", status=3)
     assert solutions(done) == "durability (in git's history), lab2 (in git's history)"
@@ -102,11 +96,20 @@ def course(tmp_path):
         ("notes/answer.py", "lab1_pbservice/pbservice/core.py", [], False, ["lab1"]),
         ("notes/answer.py", "lab2_kvpaxos/paxos/core.py", ["lab2"], False, []),
         ("notes/answer.py", "lab2_kvpaxos/paxos/core.py", ["lab2"], True, ["the source code of lab2"]),
+        (
+            "model/acceptor.py",
+            "examples/lab2-textbook/lab2_kvpaxos/paxos/acceptor.py",
+            ["lab2"],
+            False,
+            ["examples/lab2-textbook"],
+        ),
+        ("docs/exam.md", "docs/staff/questions.md", [], False, ["docs/staff/questions.md"]),
+        ("old/runs/lab1_pbservice/server.py", "setup.py", [], False, ["lab1"]),
         ("notes/tool.py", "setup.py", [], False, []),
         ("lab2_kvpaxos/paxos/core.py", "setup.py", [], False, ["lab2"]),  # another version of the solution
         ("lab2_kvpaxos/paxos/core.pyc", "setup.py", ["lab2"], True, []),
         ("lab2_kvpaxos/durable/rsm.pyc", "setup.py", ["lab2"], True, ["durability"]),
-        ("mine/paxos/paxos.go", "tests/go/solution/paxos/paxos.go", [], False, ["work in mine/paxos"]),
+        ("mine/paxos/paxos.go", "setup.py", [], False, ["work in mine/paxos"]),
     ],
 )
 def test_a_solution_is_found_in_any_branch(course, name, source, references, compiled, expected):
@@ -115,6 +118,15 @@ def test_a_solution_is_found_in_any_branch(course, name, source, references, com
         assert list(StraySolutions(COURSE, course, references, compiled).in_folder()) == expected
     sh(course, "git checkout -qb trial && git add -Af && git commit -qm trial && git checkout -q main")
     assert list(StraySolutions(COURSE, course, references, compiled).in_history()) == expected
+
+
+def test_a_solution_in_the_staffs_own_skeleton_is_named_but_is_no_stray(course):
+    copy(ROOT / "lab1_pbservice/viewservice/core.py", course / "mine/viewservice.py")
+    shutil.rmtree(course / ".git")
+    write_checksums(course)
+    commit(course)
+    strays = StraySolutions(COURSE, course, [], False)
+    assert (strays.in_release(), strays.in_history()) == (["lab1"], {})
 
 
 def test_only_the_history_of_the_handouts_own_folder_counts(course):

@@ -107,3 +107,7 @@ def test_lab_installs_the_wheel_for_itself_and_for_other_tools(published, tmp_pa
     assert "No module named 'mine'" in run(".venv/bin/python -c 'import mine.lab3_shardkv'", status=1)
     append(student / "setup.cfg", "# a release with a corrected test\n")
     assert "lab: " not in run("lab --version")
+    _, files, metadata = wheels.read(student / HANDOUT_WHEEL)
+    wheels.write(student / HANDOUT_WHEEL, "1", files, metadata)
+    assert "not installed yet" in run(f".venv/bin/python -m pytest '{student}'/tests", status=4)
+    assert "not installed yet" in run(".venv/bin/lab test lab3", status=2)

@@ -29,7 +29,7 @@ def add_python(checkout, name, version_is_new, has_venv):
 
 
 def make_handout(checkout):
-    for tool in ("grep", "head", "sed"):
+    for tool in ("grep", "head", "sed", "tail"):
         (checkout.tools / tool).symlink_to(shutil.which(tool))
     (checkout.root / "labs/release.toml").touch()
     (checkout.root / "labs/harness.whl").write_text("PK")
@@ -139,13 +139,15 @@ def test_the_command_for_the_repair_can_be_pasted(conflicted, tmp_path):
     assert shlex.split(conflicted.start(script=script).stderr.partition("run: ")[2]) == [str(script), "update"]
 
 
-@pytest.mark.parametrize("content", [None, "version https://git-lfs.github.com/spec/v1"])
-def test_a_lost_wheel_is_reported_in_one_line(conflicted, content):
-    (wheel := conflicted.root / "labs/harness.whl").unlink()
+@pytest.mark.parametrize("content", [None, "PK, and then cut off by a full disk"])
+def test_a_lost_wheel_is_reported_and_that_of_the_handout_runs_the_update(conflicted, content, tmp_path):
+    (tmp_path / "handout/labs").mkdir(parents=True)
+    (wheel := conflicted.root / "labs/harness.whl").rename(tmp_path / "handout/labs/harness.whl")
     if content:
         wheel.write_text(content)
     (line,) = conflicted.start("update").stderr.splitlines()
     assert "labs/harness.whl is missing or damaged" in line
+    assert conflicted.start("update", tmp_path / "handout").stdout == "python3 sets up\n"
 
 
 def test_an_update_outside_of_a_repository_needs_no_git(conflicted):

@@ -180,6 +180,20 @@ def test_a_locked_index_stops_the_repair_of_a_merge_before_it_begins(student):
     assert not git.unmerged(student)
 
 
+def test_a_copy_in_mine_stays_if_git_takes_it_for_a_rename(student, tmp_path):
+    """Both partners' updates have deleted the original, as with the kit for Go in the harness of 0.9.0."""
+    sh(student, "git branch partner")
+    for branch in ("partner", "main"):
+        sh(student, f"git checkout -q {branch}")
+        if branch == "partner":
+            shutil.copy(student / OFFICIAL, student / "mine/copy.py")
+        sh(student, f"git rm -q {OFFICIAL} && sed -i /common/d labs/handout.sha256")
+        commit(student)
+    assert "rename/delete" in sh(student, "git merge partner", status=1)
+    assert update("", student) == 0
+    assert (student / "mine/copy.py").read_text() == "old\n"
+
+
 @pytest.mark.parametrize("lost", [f"HEAD:{CODE}", "HEAD:mine"])
 def test_a_lost_object_is_not_an_absent_file(student, lost):
     assert git.content(student, "HEAD", CODE) == b"old\n"

@@ -97,6 +97,29 @@ def test_a_repeated_undo_does_not_undo_itself(tmp_path, monkeypatch):
     assert contents(student) == before | {"mine/two/a.py": b"typed meanwhile"}
 
 
+def test_files_that_git_has_put_back_are_replaced_again(tmp_path, monkeypatch):
+    student, new = release(tmp_path / "student", OLD), release(tmp_path / "new", NEW)
+    with monkeypatch.context() as patch:
+        patch.setattr(transaction, "remove", interrupt)
+        with pytest.raises(KeyboardInterrupt):
+            update(str(new), student)
+    (student / "README.md").unlink()
+    (student / "mine/one/a.py").write_text("1")
+    update(str(new), student)
+    assert contents(student) == contents(new)
+
+
+def test_the_undo_comes_from_the_backup_of_an_earlier_release_that_was_interrupted(tmp_path):
+    student = release(tmp_path / "student", OLD)
+    before = contents(student)
+    release(student / "runs/before-update.new", OLD)
+    (student / "lab").write_text("2")
+    (student / "common/gone.py").unlink()
+    update(str(release(tmp_path / "new", NEW)), student)
+    update(str(student / UNDO_FOLDER), student)
+    assert contents(student) == before
+
+
 def interrupt(*_):
     raise KeyboardInterrupt
 

@@ -126,8 +126,8 @@ def test_a_repository_from_a_template_is_repaired_after_a_pull(student):
     commit(student)
     sh(student, f"git tag work && {PULL}", status=1)
     append(student / RSM, "# typed during the merge\n")
-    done = lab_of(student, "update", "../course")
-    assert "typed during the merge" in (student / re.search("saved as: (.*)", done.stdout)[1]).read_text()
+    output = sh(student, "./lab update ../course")
+    assert "typed during the merge" in (student / re.search("saved as: (.*)", output)[1]).read_text()
     commit(student)
     check_whole(student)
 
