@@ -11,7 +11,7 @@ TIMEOUTS: Final = (10, 20, 30, 40)
 MARGIN: Final = 60
 """The seconds of a timeout that are for starting and stopping."""
 SECONDS_PER_TEST: Final = 3.0
-"""The time that grading takes on one CPU for an average test of lab 3, our slowest lab (docs/staff/autograders.md)."""
+"""The time that grading takes on one CPU for an average test of lab 3 (docs/staff/autograders.md)."""
 
 
 class GradescopeSettings(NamedTuple):
