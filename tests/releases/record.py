@@ -167,7 +167,8 @@ def record_of_failures(handout):
 
 def run_lab(checkout, folder, *words, status=0):
     """Run the `lab` command of the release in `folder`, and return its output. A handout runs its own copy."""
-    command = [checkout / ".venv/bin/python", "-m", "labs", *words]
+    program = ["./lab"] if (folder / "labs/harness.whl").exists() else [checkout / ".venv/bin/python", "-m", "labs"]
+    command = [*program, *words]
     done = subprocess.run(command, cwd=folder, input="", capture_output=True, text=True, check=False)
     assert done.returncode == status, done.stdout + done.stderr
     return done.stdout

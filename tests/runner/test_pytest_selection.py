@@ -10,7 +10,8 @@ from labs import cli
 from labs.course import read_course
 from labs.handout import handout
 from labs.runner.pytest_options import PLUGIN_OPTIONS
-from tests.commands import ROOT, python, refused
+from labs.support.paths import HANDOUT_WHEEL
+from tests.commands import ROOT, environment_of, python, refused
 
 ONE_SEED = ("--world=sim", "--seed=1")
 SELECTED = """
@@ -49,6 +50,8 @@ async def test_parameter(cluster):
 
 
 def run_pytest(*words, folder=ROOT, status=0, **environment):
+    if (folder / HANDOUT_WHEEL).is_file():
+        environment |= environment_of(folder)
     done = python("-m", "pytest", "-q", "-p", "no:cacheprovider", *words, folder=folder, **environment)
     assert done.returncode == status, done.stdout + done.stderr
     return done.stdout + done.stderr
@@ -92,7 +95,7 @@ def hand_out(tmp_path, settings, builds_on=()):
 def test_the_editor_lists_exactly_the_tests_of_the_course(tmp_path, settings, builds_on):
     student = hand_out(tmp_path, settings, builds_on)
     arguments = json.loads((student / ".vscode/settings.json").read_text())["python.testing.pytestArgs"]
-    expected = python("-c", SELECTED, folder=student).stdout.split()
+    expected = python("-c", SELECTED, folder=student, **environment_of(student)).stdout.split()
     if "again" in settings:
         expected.append("mine/again/test_unit.py::test_unit")
     assert collected(*arguments, folder=student) == sorted(expected)
