@@ -75,6 +75,7 @@ class Session:
         self.terminal = MagicMock(WatchTerminal, has_keys=True, is_resized=False)
         monkeypatch.setattr(watch_mode, "TestProcess", self._start)
         monkeypatch.setattr(watch_mode, "failing_tests", lambda options: set())
+        monkeypatch.setattr(watch_mode, "_forget_tests", lambda files: None)  # other tests hold the imported ones
         options = Options(("viewservice",), course=inherited_course(), submission=submission, world="sim")
         tests = in_learning_order(options.course, select_for(options))
         failing = next(test for test in tests if test.position.stage == 2)
