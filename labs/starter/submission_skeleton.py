@@ -19,6 +19,7 @@ from labs.support.exit_status import BadUsage
 from labs.support.files import glob_files, remove_if_empty
 from labs.support.page_languages import Language
 from labs.support.paths import command
+from labs.update.assignments import words_of
 from labs.update.originals import HandedOut
 from labs.update.release import CHECKSUM_FILE, content_of
 
@@ -108,8 +109,8 @@ def _unchanged_pages(course: Course, lab: Lab, folder: Path, language: Language)
     pages = {lab.package / name: file for name, file in starting_files(course, lab).items() if name.suffix == ".md"}
     with TemporaryDirectory() as scratch:
         _add_missing(course, pages, Path(scratch), language)
-        fresh = {name: file.read_bytes().split() for name, file in glob_files(Path(scratch)).items()}
-    return [name for name, words in fresh.items() if (content_of(folder / name) or b"").split() == words]
+        fresh = {name: words_of(file.read_bytes()) for name, file in glob_files(Path(scratch)).items()}
+    return [name for name, words in fresh.items() if words_of(content_of(folder / name)) == words]
 
 
 def _new_given(course: Course, lab: Lab, folder: Path) -> Path:

@@ -40,7 +40,7 @@ def own_pages(handout: Path, repository: Path, removed: Container[str] = ()) -> 
             continue
         result.names.add(name)
         content, wanted = content_of(repository / name), rendered(handout / source, language) or None
-        if _words(content) == _words(wanted) or (content is None and source in old.digests):
+        if words_of(content) == words_of(wanted) or (content is None and source in old.digests):
             continue
         if content is None or _is_ours(repository, name, source, content):
             result.changes[name] = wanted
@@ -70,7 +70,7 @@ def _is_ours(repository: Path, name: str, source: str, content: bytes) -> bool:
     if handed_out.has(name, content) or handed_out.has(source, content):
         return True
     pages = (_rendered(page, language) for page in _versions(repository, source) if page for language in LANGUAGES)
-    return name.endswith(".md") and _words(content) in map(_words, pages)
+    return name.endswith(".md") and words_of(content) in map(words_of, pages)
 
 
 def _versions(repository: Path, name: str) -> Iterator[bytes | None]:
@@ -79,6 +79,6 @@ def _versions(repository: Path, name: str) -> Iterator[bytes | None]:
         yield git.content(repository, commit, name)
 
 
-def _words(content: bytes | None) -> list[bytes]:
+def words_of(content: bytes | None) -> list[bytes]:
     """Return a file without its white space, because git and editors change line endings."""
     return (content or b"").split()

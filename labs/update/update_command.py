@@ -14,7 +14,7 @@ from labs.support.exit_status import EXIT_FAILED, EXIT_PASSED, BadUsage
 from labs.support.page_languages import LANGUAGES
 from labs.support.paths import display_path, root
 from labs.update import conflicts, git, transaction
-from labs.update.assignments import rendered
+from labs.update.assignments import rendered, words_of
 from labs.update.backups import OLD_UNDO_FOLDER, UNDO_FOLDER, mention_copies
 from labs.update.install import UpdateResult, apply, print_names, tidy
 from labs.update.originals import rebuild_handout
@@ -111,8 +111,8 @@ def _point_to_newer_pages(repository: Path, names: Collection[str]) -> None:
     for official in sorted(repository.glob("tests/graded/*/start/*/*.md")):
         name = f"mine/{official.parent.name}/{official.name}"
         content = content_of(repository / name)
-        current = (rendered(official, language).split() for language in LANGUAGES)
-        if name in names and content and content.split() not in current:
+        current = (words_of(rendered(official, language)) for language in LANGUAGES)
+        if name in names and content and words_of(content) not in current:
             print(f"{name} keeps your notes. Read the course's new text in {display_path(official)}")
 
 
