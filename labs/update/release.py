@@ -4,14 +4,15 @@ import hashlib
 import os
 import re
 import tomllib
-import zipfile
 from dataclasses import dataclass
 from pathlib import Path, PurePath
 from typing import Any, Final
+lazy import zipfile
 
-from labs.support import paths, wheels
+from labs.support import paths
 from labs.support.exit_status import BadUsage
 from labs.support.files import all_files
+lazy from labs.support import wheels
 
 CHECKSUM_FILE: Final = paths.HANDOUT_CHECKSUMS
 """The list of a handout's files, in the format of `sha256sum`."""
