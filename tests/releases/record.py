@@ -34,7 +34,9 @@ Since 0.9.0, the archive also has:
 
 * `canvas`: A grading folder with the tests in `hidden`, and with missing, late and refused work.
 
-0.8.0 and 0.9.0 also have `updater.tar.xz`: the files of a handout that its own `./lab update` needs, and its `mine`.
+0.8.0 and 0.9.0 also have `updater.tar.xz`, which this script does not make. It has what `./lab update` needs from their
+handouts of labs 1 to 3: the files at the top, the modules in `labs`, `labs/support` and `labs/update`, and the code and
+assignments in `mine`.
 """
 
 import base64
@@ -438,16 +440,6 @@ def pack(checkout, folder, target):
                 member = tarfile.TarInfo(str(file.relative_to(folder)))
                 member.size = len(content)
                 archive.addfile(member, io.BytesIO(content))
-
-
-def record_updater(handout, target):
-    """Write the archive from a handout of labs 1 to 3."""
-    patterns = ("*", ".git[ai]*", "labs/*.py", "labs/support/*.py", "labs/update/*.py", "mine/**/*.py", "mine/*/*.md")
-    with tarfile.open(target / "updater.tar.xz", "w:xz") as archive:
-        for file in sorted({file for pattern in patterns for file in handout.glob(pattern) if file.is_file()}):
-            member = tarfile.TarInfo(str(file.relative_to(handout)))
-            member.size, member.mode = file.stat().st_size, file.stat().st_mode & 0o755
-            archive.addfile(member, io.BytesIO(file.read_bytes()))
 
 
 def record(checkout, target):
