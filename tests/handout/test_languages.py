@@ -76,6 +76,16 @@ def test_a_handout_in_go_has_no_assignment_that_go_cannot_solve(tmp_path):
     assert not [line for page in tmp_path.glob("mine/*/*.md") for line in foreign_lines(page.read_text(), "go")]
     assert not own_pages(tmp_path, tmp_path).changes
 
+    for lab in ("lab2", "lab3"):  # a student may still choose Python
+        assert lab_of(tmp_path, "new", lab, "mine", "--language", "python").returncode == 0
+    links = [
+        page.parent / link
+        for page in tmp_path.glob("mine/*/*.md")
+        for link in re.findall(r"]\(([^:#)]+)[#)]", page.read_text())
+    ]
+    assert links
+    assert not [link for link in links if not link.exists()]
+
 
 @pytest.mark.slow
 def test_a_student_who_has_chosen_the_other_language_gets_corrections_in_it(tmp_path):
