@@ -27,7 +27,7 @@ def run_after(change, words, folder):
     program = f"import runpy, signal, sys; sys.path.insert(0, {str(ROOT)!r}); from labs.support import paths; "
     program += "paths.runs_folder = lambda: paths.Path('runs').absolute(); "  # not that of the checkout
     program += f"{change}; runpy.run_module('labs', run_name='__main__')"
-    command = [sys.executable, "-c", program, "test", *words, "--world", "sim", "-n", "1"]
+    command = [sys.executable, "-uc", program, "test", *words, "--world", "sim", "-n", "1"]  # -u orders our prints
     done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=LIMIT, check=False)
     assert done.returncode == 1, done.stdout + done.stderr
     return done.stdout
